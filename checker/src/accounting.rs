@@ -3,7 +3,7 @@
 //! To a check, each operation is *examined* (its response could fail the check), *context* (it explains responses),
 //! *ignored* by a named rule, or *not understood*. [`understand`] finds the last kind. [`account`] adds the counts to a
 //! check's result, prevents a valid verdict if an operation is not understood, flags a check that examined nothing, and
-//! notes its blind spots.
+//! notes its *blind spots*: what it could not have detected in this history.
 //!
 //! An operation that is not understood is rejected with its line in a file (exit code 254), and makes the checks of a run
 //! unknown. A check that could not have failed has `"valid": true` and the reason in `stats.not_checked`, and is skipped
@@ -54,7 +54,7 @@ pub fn understand(model: &str, history: &History<'_>) -> Result<(), VocabularyEr
     Ok(())
 }
 
-/// The index of the event that is not understood, if the error is of that kind.
+/// The history index of the event with an unknown function or a malformed value that this error reports. `None` for other errors.
 #[must_use]
 pub fn event_of(error: &HistoryError) -> Option<u64> {
     match *error {
@@ -101,7 +101,7 @@ pub(crate) fn account_for(name: &str, model: &str, history: &History<'_>, result
     }
 }
 
-/// What a check with this valid report could not see.
+/// Notes on what the named check, whose `report` is valid, could not have detected in this history.
 pub(crate) fn blind_spots(check: &str, model: &str, history: &History<'_>, report: &Report) -> Vec<Note> {
     let spots = (checks::find(check).blind_spots)(&Pass { model: descriptor_of(model), history, report });
     spots.into_iter().map(|spot| Note::new(NoteKind::BlindSpot, spot)).collect()
@@ -133,7 +133,7 @@ fn count(
 }
 
 /// Checks an operation against its model's functions and values. The steps of transactions are left to their checks, which
-/// parse all of them under every consistency model.
+/// parse all of them under every consistency model. A failed operation is not checked, unless its condition failed.
 fn check_shape(model: &Descriptor, operation: &Operation<'_>) -> Result<(), VocabularyError> {
     let (name, f, outcome) = (model.name, operation.f(), operation.outcome());
     let has_only_transactions = matches!(model.functions, [Function { name: TRANSACTION, .. }]);

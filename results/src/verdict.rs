@@ -50,10 +50,10 @@ pub(crate) use standing::Standing;
 
 pub use crate::compat::{Judgement, judge, outranked};
 
-/// The contention between a run's writes. A plain name for [`Exposure`].
+/// How many of a run's writes overlapped another write to the same key. An alias of [`Exposure`].
 pub type Contention = Exposure;
 
-/// The coverage of a run's final reads. A plain name for [`Ending`].
+/// The coverage of a run's final reads. An alias of [`Ending`].
 pub type FinalReads = Ending;
 
 /// The outcome of a command.

@@ -11,7 +11,8 @@ use crate::model::descriptor::FinalState;
 /// Identifies an object: the operation's key and, for a transaction, the register or list that one of its steps names.
 pub(crate) type Object<'h> = (Option<&'h Key>, Option<Value>);
 
-/// Visits the objects that an operation accesses, with whether it writes each.
+/// Calls `visit(object, is_write)` for each object that an operation accesses. Operations on an index access none, and a poll of
+/// a stream reads the object without a key.
 pub(crate) fn each_access<'h>(
     state: FinalState<'_>,
     operation: &Operation<'h>,
@@ -45,7 +46,7 @@ fn each_step<'h>(transaction: &Operation<'h>, mut visit: impl FnMut(Object<'h>, 
     }
 }
 
-/// The objects that an operation accesses.
+/// The objects that an operation reads or writes, once for each access. Empty for an operation on an index.
 pub(crate) fn accessed<'h>(state: FinalState<'_>, operation: &Operation<'h>) -> Vec<Object<'h>> {
     let mut objects = Vec::new();
     each_access(state, operation, |object, _| objects.push(object));

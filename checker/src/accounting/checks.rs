@@ -51,7 +51,7 @@ pub(crate) enum OnPrefix {
     Unsound,
 }
 
-/// Whether a check of this model treats keys independently.
+/// Whether `check` is per key for the named data model, so that it can run on batches of keys. Never true for an API model.
 pub(crate) fn is_per_key(check: &dyn Check, model: &str) -> bool {
     let model = descriptor_of(model);
     !model.kind.is_api() && (find(check.name()).is_per_key)(check, model)
@@ -85,19 +85,20 @@ pub enum RuleSource {
 }
 
 impl RuleSource {
-    /// The source of the rule of the check with this name.
+    /// What forbids the findings of the check with this name. For an unknown name, it is the chosen consistency model.
     #[must_use]
     pub fn of(check: &str) -> Self {
         find(check).source
     }
 }
 
-/// The descriptor of a check. A user's own check is an ordinary one.
+/// The descriptor of the check with this name. An unknown name, such as that of a user's own check, gives `ORDINARY`.
 pub(super) fn find(check: &str) -> &'static Descriptor {
     CHECKS.iter().find(|known| known.name == check).unwrap_or(&ORDINARY)
 }
 
-/// A check of the consistency model that uses every response except those of index operations.
+/// The default descriptor: a check of the consistency model that uses every response except those of index operations, and
+/// needs the whole history.
 const ORDINARY: Descriptor = Descriptor {
     name: "",
     source: RuleSource::Promise,

@@ -3,7 +3,7 @@
 //! An *object* is a key, or a register or list that a transaction names. A *round* is the reads of an object between two of its
 //! writes. A read is *marked* if the test labelled it as final. A *replica read* returns one node's local state.
 //!
-//! Without one, the loss of an object's last writes would go undetected. If final reads were due, and more than one
+//! Without a final read, the loss of an object's last writes would go undetected. If final reads were due, and more than one
 //! object in twenty has none, the history does not pass. Otherwise a note says what could not be seen.
 //!
 //! Where reads may lag, one node does not show that the replicas converged. So the result is unknown if, for more than one
@@ -126,7 +126,7 @@ enum ReadOutcome {
     Succeeded,
 }
 
-/// The coverage of some objects, to which that of others can be added.
+/// Counts of the final reads' outcomes over some written objects. The counts for disjoint sets of objects can be added up.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Count {
     coverage: FinalCoverage,
@@ -138,8 +138,9 @@ pub(crate) struct Count {
 }
 
 impl Count {
-    /// The coverage of a history, judged from its operations alone, by the last [`Round`] of reads of each object. If
-    /// reads `may_lag`, one node's response says nothing about the other nodes.
+    /// Counts the outcomes of the last [`Round`] of reads of each written object, from the history alone. `state` says which
+    /// functions read an object, and `load_end_ns` is when the last write of any object ended. If reads `may_lag`, one node's
+    /// response says nothing about the other nodes.
     pub(crate) fn of_history(
         state: FinalState<'_>,
         may_lag: bool,
@@ -219,7 +220,8 @@ impl Count {
         self.first = self.first.take().into_iter().chain(other.first).min();
     }
 
-    /// Why these objects do not show that the replicas converged, if too many were read through one node only.
+    /// A message that convergence is not shown, if for more than one object in `ONE_IN` only one of the nodes that were asked
+    /// responded to the final reads.
     pub(crate) fn why_convergence_is_not_shown(&self) -> Option<String> {
         (self.with_lone_node * ONE_IN > self.coverage.keys).then(|| {
             format!(
@@ -230,7 +232,8 @@ impl Count {
         })
     }
 
-    /// The coverage of a history with just these objects.
+    /// The coverage of a history with just these objects. Final reads count as due if those of any object failed. The result is
+    /// empty if the model's final reads must be marked and none was attempted.
     pub(crate) fn total(&self, state: FinalState<'_>) -> FinalCoverage {
         if matches!(state, FinalState::MarkedRequests) && self.coverage.not_attempted == self.coverage.keys {
             return FinalCoverage::default();
@@ -253,7 +256,7 @@ fn needs_final_read(write: &Operation<'_>) -> bool {
     Round::is_started_by(write) && !opens_account
 }
 
-/// Follows the final reads of a run through its operations.
+/// Computes the coverage of a run's final reads incrementally. Every read from a given time on counts as final.
 pub struct RunCoverage<'f> {
     state: FinalState<'f>,
     from_ns: u64,
@@ -271,15 +274,15 @@ struct RunObject {
 }
 
 impl<'f> RunCoverage<'f> {
-    /// For a run with the functions of `sample`, whose final reads began at `from_ns`. `reads` are the read-only functions of a
-    /// custom model.
+    /// Creates an empty count for a run whose final reads began at `from_ns`. `reads` are the read-only functions of a custom
+    /// model. Without them, the model is inferred from `sample`, whose operations are not counted.
     #[must_use]
     pub fn new(sample: &[Operation<'_>], from_ns: u64, reads: Option<&'f [&'f str]>) -> Self {
         let state = reads.map_or_else(|| final_state_of_workload(sample), FinalState::Reads);
         Self { state, from_ns, has_reads: false, objects: FxHashMap::default() }
     }
 
-    /// Adds further operations of the run.
+    /// Records which objects these operations write, and the outcomes of their reads that began at or after `from_ns`.
     pub fn add(&mut self, operations: &[Operation<'_>]) {
         for operation in operations {
             each_access(self.state, operation, |(key, part), is_write| {
@@ -300,7 +303,7 @@ impl<'f> RunCoverage<'f> {
         }
     }
 
-    /// The coverage of all operations that were added.
+    /// The coverage of all operations that were added, with final reads counted as due. It has no objects if nothing was read.
     #[must_use]
     pub fn finish(mut self) -> FinalCoverage {
         self.objects.values_mut().for_each(|object| object.sweep.index_sort_by_key(|event| event.index));
@@ -315,7 +318,8 @@ impl<'f> RunCoverage<'f> {
 }
 
 impl FinalCoverage {
-    /// The [`RunCoverage`] of these operations.
+    /// The coverage of a run's `operations`, in which every read that began at or after `from_ns` is final. `reads` are the
+    /// read-only functions of a custom model.
     #[must_use]
     pub fn of_run(operations: &[Operation<'_>], from_ns: u64, reads: Option<&[&str]>) -> Self {
         let mut coverage = RunCoverage::new(operations, from_ns, reads);
@@ -323,7 +327,7 @@ impl FinalCoverage {
         coverage.finish()
     }
 
-    /// Whether so many objects lack a successful final read that the history proves too little.
+    /// Whether final reads were due, and more than one in `ONE_IN` written objects lacks a successful one.
     #[must_use]
     pub fn prevents_a_pass(&self) -> bool {
         self.is_required && (self.failed + self.not_attempted) * ONE_IN > self.keys
@@ -376,7 +380,8 @@ fn is_explicitly_final(read: &Operation<'_>) -> bool {
     read.is_marked_final() || matches!(read.f(), FINAL_READ | "drain")
 }
 
-/// Whether a read after an object's last write was meant to show its final state.
+/// Whether a read after an object's last write was meant to show its final state: it is explicitly final, or it is an ordinary
+/// read that began once the system had settled after `load_end_ns`, and overlapped no fault.
 fn is_final(state: FinalState<'_>, read: &Operation<'_>, quiet: &QuietPeriods<'_>, load_end_ns: u64) -> bool {
     if is_explicitly_final(read) {
         return true;

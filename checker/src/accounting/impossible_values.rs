@@ -44,8 +44,8 @@ impl Check for ResultTypes {
     }
 }
 
-/// The events of a history, with each impossible response made indeterminate. `None` if there is no such response, or
-/// if the history seems to be of another model.
+/// The events of a history, with each impossible response made indeterminate and its operation moved to a new process. `None` if
+/// there is no such response, if `model` is not built in, or if the history seems to be of another model.
 #[must_use]
 pub fn without_impossible_values(model: &str, history: &History<'_>) -> Option<Vec<Event>> {
     let model = built_in(model)?;

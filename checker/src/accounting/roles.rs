@@ -36,7 +36,8 @@ const REPLICA: Role = Ignored("replica_reads");
 const INDEX: Role = Ignored("index_operations");
 const OTHER: Role = Ignored("other_requests");
 
-/// What a function does in a model.
+/// How the function `f` accesses the state in a data model. A function that the model lacks takes its meaning from another model,
+/// or else counts as a write. In a custom model, replica reads and index operations are reads, and the rest conditional.
 pub(super) fn access(model: &Descriptor, f: &str) -> Access {
     if model.kind.is_custom() {
         // Any response of a custom model may depend on the state.
@@ -62,7 +63,8 @@ fn any(operation: &Operation<'_>, access: Access) -> Role {
     }
 }
 
-/// The role in checks of a model's objects: like `any`, but index operations are ignored.
+/// The role in checks of a model's objects. An operation is examined if its response shows something about the state. Other
+/// writes are context. Index operations, indeterminate reads and failures other than false conditions are ignored.
 pub(super) fn data(operation: &Operation<'_>, access: Access) -> Role {
     if operation.is_on_index() { INDEX } else { any(operation, access) }
 }

@@ -9,7 +9,7 @@ use crate::model::descriptor::{Descriptor, Replicated};
 use crate::verdict::Report;
 use crate::verdict::stats::{Stat, Stats};
 
-/// A valid result, and what was checked.
+/// The valid report of a check, with the data model and the history that it checked.
 pub(super) struct Pass<'a, 'h> {
     pub(super) model: &'a Descriptor,
     pub(super) history: &'a History<'h>,

@@ -1,4 +1,7 @@
 //! Everything that growler knows about one kind of anomaly, and the macros that declare it.
+//!
+//! An *audit* (`growler audit`) runs many tests against a server, and attributes each finding to a defect. A *family* is the
+//! anomalies that one file declares.
 
 /// One kind of anomaly. The catalogue, the order of findings, audits, reports and `growler repro` are derived from it.
 #[derive(Debug)]
@@ -39,7 +42,7 @@ pub enum Severity {
     Lost,
 }
 
-/// How an anomaly leads to the defect that caused it.
+/// The rule by which an audit infers, from an anomaly, the defect that caused it.
 #[derive(Debug, Clone, Copy)]
 pub enum CauseRule {
     /// No other defect produces this anomaly.
@@ -48,11 +51,11 @@ pub enum CauseRule {
     Response,
     /// The given defect is the cause, provided that the other API calls involved work correctly.
     Inferred(Defect),
-    /// The API calls in the proof identify the defect. The given one applies if they are all single-item calls.
+    /// The API calls in the counterexample identify the defect. The given one applies if they are all single-item calls.
     General(Defect),
 }
 
-/// What is broken. An audit's `Cause` has the same variants, and describes each.
+/// The feature or guarantee of a server that is broken. An audit's `Cause` has the same variants, and describes each.
 #[derive(Debug, Clone, Copy)]
 #[rustfmt::skip]
 pub enum Defect {

@@ -47,7 +47,8 @@ fn yes() -> bool {
 }
 
 impl Anomaly {
-    /// A bare claim that these operations, on an object without a key, form this anomaly: all that a verifier needs.
+    /// Creates an anomaly named `kind` from the invocation indexes `ops`, with no key, explanation or cycle. That is enough for a
+    /// verifier.
     #[must_use]
     pub fn claim(kind: &str, ops: &[u64]) -> Self {
         Self {
@@ -176,7 +177,8 @@ pub struct Dropped {
 }
 
 impl Dropped {
-    /// Excludes one facet of an operation, or of all remaining operations if `op` is `None`.
+    /// Creates the record that excludes one whole kind of observation of the operation with invocation index `op`, or of all
+    /// remaining operations if `op` is `None`.
     #[must_use]
     pub fn whole(op: Option<u64>, facet: Facet) -> Self {
         Self { op, facet, about: Vec::new() }

@@ -1,22 +1,24 @@
 //! Anomalies of transactions, with Adya's names for dependency cycles.
+//!
+//! Each kind of cycle has four names: for data dependencies alone, and with session, per-item real-time or real-time order added.
 
 use super::descriptor::anomalies;
 use super::expected;
 
-/// A cycle of write-write dependencies: alone, or with session, per-item or real-time order.
+/// The four names for a cycle of write-write dependencies.
 pub const G0: [&str; 4] = ["G0", "G0-process", "G0-key-realtime", "G0-realtime"];
-/// A cycle of write-write and write-read dependencies, in the same four orders as [`G0`].
+/// The four names for a cycle of write-write and write-read dependencies.
 pub const G1C: [&str; 4] = ["G1c", "G1c-process", "G1c-key-realtime", "G1c-realtime"];
-/// A cycle with exactly one anti-dependency.
+/// The four names for a cycle with exactly one anti-dependency.
 pub const G_SINGLE: [&str; 4] =
     ["G-single", "G-single-process", "G-single-key-realtime", "G-single-realtime"];
-/// A cycle with several anti-dependencies, none of them adjacent.
+/// The four names for a cycle with several anti-dependencies, none of them adjacent.
 pub const G_NONADJACENT: [&str; 4] =
     ["G-nonadjacent", "G-nonadjacent-process", "G-nonadjacent-key-realtime", "G-nonadjacent-realtime"];
-/// A cycle with adjacent anti-dependencies.
+/// The four names for a cycle with adjacent anti-dependencies.
 pub const G2_ITEM: [&str; 4] = ["G2-item", "G2-item-process", "G2-item-key-realtime", "G2-item-realtime"];
 
-/// The descriptors of one kind of cycle, in its four orders. Each sentence is complete in itself.
+/// Expands to the catalogue's four descriptors for one kind of cycle, one for each of its names.
 macro_rules! cycles {
     ($names:ident, $cause:expr, $title:literal, $edges:literal) => {[
         cycle!($names[0], NONSERIALIZABLE, $cause, concat!($title, ": transactions form a cycle ", $edges)),

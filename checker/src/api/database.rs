@@ -21,7 +21,7 @@ use super::table::Table;
 use super::validation::{Invalid, Validation};
 use super::value::{Item, Text};
 
-/// What the model says about one response.
+/// The result of checking one response against the model.
 #[derive(Debug, Clone)]
 pub enum Verdict {
     Agrees,
@@ -60,7 +60,8 @@ impl Database {
         self.tables.values()
     }
 
-    /// Checks how the operation with index `op` ended, and applies it.
+    /// Checks the `outcome` of a request against the model, and updates the model with its effects. `op` is the operation's
+    /// index in the history. A CreateTable, and a request that got no response, give `Unchecked`.
     pub fn observe(&mut self, op: u64, request: &Arc<Request>, outcome: &Outcome) -> Verdict {
         match (&request.call, outcome) {
             (Call::CreateTable(schema), Outcome::Response(response)) if response.error.is_none() => {
@@ -94,7 +95,7 @@ impl Database {
         self.tables.into_values()
     }
 
-    /// Why a request is invalid whatever the items hold.
+    /// The first reason why a request is invalid whatever the items hold. None if there is no such reason.
     #[must_use]
     pub fn invalidity(&self, request: &Request) -> Option<Invalid> {
         self.validate(request).invalid.first().copied()
@@ -112,7 +113,8 @@ impl Database {
         Some(Arc::new(Call::Write(Write::put(self.schema(table)?, item)).into()))
     }
 
-    /// Puts that would recreate, on empty tables, the items that `request` can see. Uncertain items are left out.
+    /// The PutItem requests that would recreate, on empty tables, the items that `request` names or, for a Query or Scan, all
+    /// items of its table. Uncertain items are left out.
     #[must_use]
     pub fn restoration(&self, request: &Request) -> Vec<Arc<Request>> {
         let written = request.writes().iter().map(|write| (&write.table, &write.key));
@@ -136,7 +138,8 @@ impl Database {
         items.into_iter().filter_map(|(table, item)| self.put(table, item)).collect()
     }
 
-    /// A mismatch in a request's own result.
+    /// Builds the mismatch for a request whose own response is wrong. Its reproduction puts the items that the request can see,
+    /// and then sends it.
     fn mismatch(&self, request: &Arc<Request>, (kind, difference): Defect) -> Box<Mismatch> {
         let mut sequence = self.restoration(request);
         sequence.push(Arc::clone(request));
@@ -148,7 +151,8 @@ impl Database {
         Box::new(Mismatch { kind, difference, origin: None, features, sequence })
     }
 
-    /// A mismatch in the result of an earlier write, which the requests in `then` show.
+    /// Builds a mismatch that blames the earlier write `origin`. Its reproduction puts the items as they were before that write,
+    /// sends the write, and then the requests in `then`, which reveal the wrong result.
     fn mismatch_after(
         &self,
         origin: &Origin,
@@ -166,7 +170,8 @@ impl Database {
 }
 
 /// Checks that a request was accepted or rejected as its validation requires. With `may_be_invalid`, the stored items
-/// may make the request invalid, so a `ValidationException` is allowed too.
+/// may make the request invalid, so a `ValidationException` is allowed too. `error` is the response's error name, if any.
+/// Returns the kind of mismatch with the expected and actual outcomes, or None if the outcome is allowed.
 fn check_validity(validation: &Validation, error: Option<&str>, may_be_invalid: bool) -> Option<Defect> {
     let mut allowed: Vec<&str> = validation.invalid.iter().map(|reason| reason.error()).collect();
     let reason = validation.invalid.first().copied();

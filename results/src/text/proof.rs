@@ -7,8 +7,8 @@ const LONGEST: usize = 64;
 /// How many operations are shown of a longer counterexample.
 const EXCERPT: usize = 8;
 
-/// The operations to show: the whole counterexample or, if it is long and was not shrunk, the few that end with the wrong
-/// response.
+/// The history indexes of the operations to show: the whole counterexample or, if it is long and was not shrunk, the `EXCERPT`
+/// operations that end with the one whose response was wrong. If that one is not known, they end with the last operation.
 pub(crate) fn shown_proof(anomaly: &Anomaly) -> &[u64] {
     let proof = &anomaly.ops;
     if anomaly.irreducible || proof.len() <= LONGEST {

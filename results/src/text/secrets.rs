@@ -8,8 +8,8 @@ use crate::text::visible::without_secrets;
 /// What replaces a secret.
 pub const REDACTED: &str = supplied::MARK;
 
-/// A command, URL or log line as it may be stored: without the values of secret options and variables, URLs' credentials,
-/// and registered secrets.
+/// A command, URL or log line as it may be stored. The values of secret options and variables, and the secrets registered for
+/// this process, become `REDACTED`. URLs lose their credentials, queries and fragments.
 #[must_use]
 pub fn redacted(text: &str) -> String {
     // Registered secrets are redacted first, because only their values show for certain where a secret ends.
@@ -17,13 +17,15 @@ pub fn redacted(text: &str) -> String {
     without_secrets(&supplied::replaced(&text, values(&text)))
 }
 
-/// Whether an option or variable of this name holds a secret.
+/// Whether an option or variable of this name holds a secret: the name contains `password`, `token` or the like, in any case.
+/// `PWD`, `OLDPWD` and names that end in `file` are excepted.
 #[must_use]
 pub fn is_secret(name: &str) -> bool {
     supplied::is_secret_name(name)
 }
 
-/// The positions of the secrets in `NAME=VALUE` and `--NAME VALUE`. A reference such as `$TOKEN` is not a secret.
+/// The byte ranges of the values in `NAME=VALUE`, `--NAME VALUE` and `"NAME": "VALUE"` whose NAME satisfies `is_secret`. A
+/// reference such as `$TOKEN` is not a secret.
 #[must_use]
 pub fn values(text: &str) -> Vec<Range<usize>> {
     supplied::named_values(text)

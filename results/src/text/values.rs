@@ -43,7 +43,7 @@ pub fn check_commas(text: &str) -> Result<(), String> {
     }
 }
 
-/// Reads `30s`, `.5s`, `1,5s`, `1m30s` or `7d`. A day has 24 hours.
+/// Parses a duration such as `30s`, `.5s`, `1,5s`, `1m30s` or `7d`. A day has 24 hours.
 #[must_use]
 pub fn duration(text: &str) -> Option<SignedDuration> {
     let text = text.trim();
@@ -63,14 +63,14 @@ fn with_days(text: &str) -> Option<SignedDuration> {
     }
 }
 
-/// Reads `2.5` or `2,5`, but not `2,500`.
+/// Parses a number such as `2.5` or `2,5`. `None` if it is invalid or has an ambiguous comma, as `2,500` has.
 #[must_use]
 pub fn number(text: &str) -> Option<f64> {
     check_commas(text).ok()?;
     text.trim().replace(',', ".").parse().ok()
 }
 
-/// Reads `0.999` or `99.9%`. The caller checks the range.
+/// Parses a fraction or a percentage: `0.999` and `99.9%` both give 0.999. The caller checks the range.
 #[must_use]
 pub fn share(text: &str) -> Option<f64> {
     match text.trim().strip_suffix('%') {

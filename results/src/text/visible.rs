@@ -32,7 +32,7 @@ pub fn visible(text: &str) -> Cow<'_, str> {
     }
 }
 
-/// The escaping of [`visible`], for text that is already redacted.
+/// Escapes control characters, invisible characters and CI commands, like [`visible`], but does not redact secrets.
 pub(super) fn one_line(text: &str) -> Cow<'_, str> {
     let is_command = text.contains(COMMAND) || text.trim_start().starts_with("::");
     if !is_command && !text.contains(is_unseen) {
@@ -56,7 +56,7 @@ pub fn json(value: &impl Serialize) -> serde_json::Result<String> {
     Ok(escaped(&masked_json(serde_json::to_string_pretty(value)?), |c| is_unseen(c) && c != '\n'))
 }
 
-/// Applies JSON's escapes to the selected characters.
+/// Replaces each character for which `is_escaped` is true with its JSON escape.
 fn escaped(text: &str, is_escaped: impl Fn(char) -> bool) -> String {
     let mut shown = String::with_capacity(text.len());
     for c in text.chars() {

@@ -61,7 +61,7 @@ pub(crate) fn share(part: u64, whole: u64) -> String {
     format!("{}.{:02} %", hundredths / 100, hundredths % 100)
 }
 
-/// A sort key for names that end in numbers: `n2` before `n10`.
+/// A sort key that orders names by length and then alphabetically, so that `n2` comes before `n10`.
 pub(crate) fn counted_up(name: &str) -> (usize, &str) {
     (name.len(), name)
 }
@@ -91,7 +91,7 @@ pub(crate) fn clip(text: &str, chars_max: usize) -> String {
     }
 }
 
-/// Text with a capital first letter.
+/// Redacts registered secrets, and then capitalizes the first letter if it is ASCII.
 pub(crate) fn sentence_case(text: &str) -> String {
     // Redact first, because a capitalized secret would not be recognized later.
     let mut text = masked(text).into_owned();
@@ -101,7 +101,7 @@ pub(crate) fn sentence_case(text: &str) -> String {
     text
 }
 
-/// Shortens text to the length of a label.
+/// Redacts registered secrets, and then cuts longer text to `LABEL_CHARS_MAX` characters and an ellipsis.
 pub(crate) fn clipped(text: &str) -> String {
     clip(text, LABEL_CHARS_MAX)
 }
@@ -121,7 +121,7 @@ pub(crate) fn displayed(text: &str, chars_max: usize) -> String {
     visible(&clip(text, chars_max)).into_owned()
 }
 
-/// Like [`displayed`], but the limit also applies after escaping.
+/// Redacts and escapes untrusted text, like [`displayed`], and cuts the escaped text to `chars_max` characters and an ellipsis.
 pub(crate) fn fitted(text: &str, chars_max: usize) -> String {
     clip(&displayed(text, chars_max), chars_max)
 }

@@ -49,12 +49,12 @@ impl BusyTime {
         Self { periods, windows }
     }
 
-    /// How much of `period` was affected, ns.
+    /// How much of `period` other processes affected, ns. That includes the time for queues to drain after the machine was busy.
     pub(crate) fn within(&self, period: &Range<u64>) -> u64 {
         self.windows.iter().map(|&(from, to)| to.min(period.end).saturating_sub(from.max(period.start))).sum()
     }
 
-    /// Whether at least half of `period` was affected.
+    /// Whether other processes affected at least half of `period`. False if it is empty.
     pub(crate) fn dominates(&self, period: &Range<u64>) -> bool {
         !period.is_empty() && self.within(period) >= (period.end - period.start).div_ceil(2)
     }
@@ -70,16 +70,18 @@ impl BusyTime {
         ))
     }
 
-    /// The earliest time at which a probe might have been served on an idle machine: `served_ns` minus the affected time.
+    /// The earliest time, ns, at which a request that was served at `served_ns` might have been served on an idle machine:
+    /// `served_ns` minus the time that other processes affected since `allowed.start`.
     ///
-    /// `allowed` ends at the deadline, where probes stop. A probe that was never served counts as served at the deadline if at
-    /// least half of its wait was affected, and otherwise gives `None`.
+    /// `allowed` runs from the start of the wait to its deadline. A request that was never served counts as served at the
+    /// deadline if at least half of `allowed` was affected, and otherwise gives `None`.
     pub(crate) fn served_at_best(&self, allowed: &Range<u64>, served_ns: Option<u64>) -> Option<u64> {
         let at = served_ns.or(self.dominates(allowed).then_some(allowed.end))?;
         Some(at - self.within(&(allowed.start..at)))
     }
 
-    /// Whether a late probe might have been served within `allowed` on a quiet machine.
+    /// Whether a request that was served late, at `served_ns`, or never, might have been served within `allowed` on an idle
+    /// machine. False if other processes affected none of `allowed`.
     pub(super) fn explains(&self, allowed: &Range<u64>, served_ns: Option<u64>) -> bool {
         self.within(allowed) > 0
             && self.served_at_best(allowed, served_ns).is_some_and(|at| at <= allowed.end)

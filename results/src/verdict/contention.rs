@@ -7,7 +7,7 @@
 //! A transaction counts as a write of each object that it changes. Objects that a writing transaction only *checks* are
 //! counted separately, because a check is tested only if another write overlaps it.
 //!
-//! If an allowed finding excluded a write's condition or acknowledgement, the write counts as unacknowledged.
+//! A write counts as unacknowledged if the checker excluded its condition or acknowledgement, as part of an allowed anomaly.
 //!
 //! **Cost.** O(n log n). The number of writes that overlap an operation is the number that began before it ended, minus the
 //! number that ended before it began.
@@ -73,7 +73,8 @@ enum WriteKind {
 }
 
 impl Exposure {
-    /// The contention among these operations, without the excluded observations.
+    /// Counts the overlapping writes among `operations`. `dropped` lists the observations that the checker excluded: a write
+    /// whose condition or acknowledgement is among them still counts, but as unacknowledged.
     #[must_use]
     pub fn of<'d>(operations: &[Operation<'_>], dropped: impl IntoIterator<Item = &'d Dropped>) -> Self {
         let denied = dropped.into_iter().filter(|dropped| dropped.facet != Facet::Images);

@@ -69,14 +69,16 @@ pub struct Cut {
 }
 
 impl Coverage {
-    /// Whether a run with `ok` successful operations missed a coverage requirement that a longer run could meet.
+    /// Whether a run with `ok` successful operations missed a coverage requirement that a longer run could meet: too few of
+    /// them, too few overlapping writes, or a kind of fault that was never reached. False if `ok` is 0.
     pub(crate) fn needs_more_time(&self, ok: u64) -> bool {
         let has_unreached_fault =
             self.faults.values().any(|fault| fault.installed == 0 && fault.unreached > 0);
         ok > 0 && (ok < self.min_ok || has_unreached_fault || self.contention_shortfall().is_some())
     }
 
-    /// The coverage of a history and a plan. `functions` are those of the workload, and `faults` the requested kinds.
+    /// Computes which of the workload's `functions` were never `ok` in `events`, and the coverage of each requested kind in
+    /// `faults`. `plan` records the faults that were injected, and `min_ok` is stored as given.
     ///
     /// The caller adds the rest: final reads are identified by their time, rejections depend on the protocol, and contention
     /// and sensitivity are measured after the checks.
@@ -103,7 +105,7 @@ impl Coverage {
         }
     }
 
-    /// The reason, if there was less contention than required.
+    /// A message if fewer acknowledged writes overlapped another write to their key than `--min-exposure` requires.
     pub(super) fn contention_shortfall(&self) -> Option<String> {
         let (exposure, floor) = (self.exposure.as_ref()?, self.min_exposure?);
         let raced = exposure.acknowledged();

@@ -46,8 +46,8 @@ pub struct RequestError {
 }
 
 impl RequestError {
-    /// Classifies an error by its name. `is_refusal` says whether the protocol treats it as a rejection of an invalid request,
-    /// which is never retryable.
+    /// Creates an error, and decides from its name whether it is retryable. `is_refusal` says whether the protocol treats it as
+    /// a rejection of an invalid request, which is never retryable.
     #[must_use]
     pub fn new(name: &str, message: &str, is_refusal: bool) -> Self {
         let may_pass = match ErrorClass::of(name) {
@@ -94,7 +94,8 @@ struct Message {
 }
 
 impl ErrorCounts {
-    /// Counts an error.
+    /// Counts an error under its name, and keeps its message, redacted and truncated. Once there are `NAMES_MAX` names, an error
+    /// with a new one counts as `other errors`.
     pub fn add(&mut self, error: &RequestError) {
         let has_room = self.0.len() < NAMES_MAX || self.0.contains_key(&error.name);
         let name = if has_room { &error.name } else { OTHER_NAMES };

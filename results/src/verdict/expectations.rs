@@ -1,14 +1,14 @@
-//! `--allow` and `--expect`.
+//! Decides which anomalies `--allow` and `--expect` keep from failing a test.
 //!
-//! Both match a finding's name and its more general names, but not `also_fits`. The responses that an allowed anomaly
-//! explains are excluded, and the rest is checked again. Allowing too much makes a run `vacuous`.
+//! Both match a finding's name and its more general names, but not its alternative causes (`also_fits`). The responses that an
+//! allowed anomaly explains are excluded, and the rest is checked again. Allowing too much makes a run `vacuous`.
 
 use growler_checker::finding::{Finding, Verification};
 
 /// `admits(parent, child)`: whether the anomaly `parent` is the same as `child`, or a more general one.
 pub(super) type Admits<'a> = &'a dyn Fn(&str, &str) -> bool;
 
-/// `--allow` and `--expect`.
+/// The names of the anomalies that were given with `--allow` and `--expect`.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Expectations {
     /// Known anomalies, which are reported but do not fail the test.
@@ -18,8 +18,8 @@ pub struct Expectations {
 }
 
 impl Expectations {
-    /// Whether this anomaly, or a more general one, is allowed or expected. `admits(parent, child)` looks up that relation in the
-    /// catalogue of anomalies.
+    /// Whether this anomaly, or a more general one, is allowed or expected. `admits(parent, child)` says whether the anomaly
+    /// `parent` is `child` or a more general one.
     #[must_use]
     pub fn permit(&self, anomaly: &str, admits: &dyn Fn(&str, &str) -> bool) -> bool {
         matches(&self.allow, anomaly, admits) || self.expects(anomaly, admits)
@@ -29,12 +29,13 @@ impl Expectations {
         matches(&self.expect, anomaly, admits)
     }
 
-    /// Whether a finding is allowed or expected, or passes the baseline. Its alternative causes (`also_fits`) do not count.
+    /// Whether a finding is allowed or expected, or accepted by `--baseline`. Its alternative causes (`also_fits`) do not count.
     pub(crate) fn permit_finding(&self, finding: &Finding, admits: Admits<'_>) -> bool {
         finding.passes_baseline() || finding.names().any(|name| self.permit(name, admits))
     }
 
-    /// Whether a finding is a violation: it is not permitted, and no verifier rejected its counterexample.
+    /// Whether a finding is a violation: none of `--allow`, `--expect` and `--baseline` accepts it, and no verifier rejected its
+    /// counterexample.
     pub(super) fn forbid(&self, finding: &Finding, admits: Admits<'_>) -> bool {
         finding.verification != Verification::Refuted && !self.permit_finding(finding, admits)
     }

@@ -1,5 +1,8 @@
 //! The performance figures and objectives in `results.json`, and the names of figures: `[OPERATION.][SCOPE.]METRIC`.
 //! [`crate::analysis::performance`] and [`crate::analysis::objective`] compute and export them.
+//!
+//! The `noisy-neighbour` workload overloads one table (the *noise*), and compares another, the *quiet table*, with its
+//! *baseline*: its performance before the noise.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -64,7 +67,7 @@ impl Measurement {
 }
 
 impl Performance {
-    /// A figure, unless nothing was measured for it. Without faults, a `healthy` figure is the overall one.
+    /// The measured value of a figure, if any. Without faults, a `healthy` figure falls back to the overall one.
     #[must_use]
     pub fn get(&self, figure: &Figure) -> Option<Measurement> {
         let stored = |figure: &Figure| self.figures.get(&figure.to_string()).copied();
@@ -79,7 +82,7 @@ impl Performance {
         self.figures.iter().filter_map(|(name, value)| Some((name.parse().ok()?, *value))).collect_tree()
     }
 
-    /// The time in a scope, ns.
+    /// How long the run spent in a scope, ns: in all, outside fault windows, or inside them.
     pub(crate) fn length_ns(&self, scope: Scope) -> u64 {
         match scope {
             Scope::Overall => self.duration_ns,
@@ -88,7 +91,7 @@ impl Performance {
         }
     }
 
-    /// Stores a figure.
+    /// Stores a figure's measurement, replacing any earlier one.
     pub fn insert(&mut self, figure: &Figure, measurement: Measurement) {
         self.figures.insert(figure.to_string(), measurement);
     }
@@ -192,7 +195,7 @@ pub struct Figure {
     pub metric: Metric,
 }
 
-/// A part of the run.
+/// The part of a run that a figure covers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[non_exhaustive]
 pub enum Scope {
@@ -204,7 +207,7 @@ pub enum Scope {
     Faults,
 }
 
-/// A quantity.
+/// The quantity that a figure measures.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[non_exhaustive]
 pub enum Metric {
@@ -250,8 +253,8 @@ pub enum Unit {
 pub(crate) const SAMPLES_MIN: u64 = 20;
 
 impl Figure {
-    /// The figure of one kind of operation, or of all. Dots separate the parts of a name, so in an operation they become
-    /// `_`, and an operation that is named like a scope gains a `_`.
+    /// Identifies the figure of one kind of operation, or with `None` of all kinds. Dots separate the parts of a name, so in an
+    /// operation they become `_`. An operation whose name is empty or that of a scope gains a trailing `_`.
     #[must_use]
     pub fn new(operation: Option<&str>, scope: Scope, metric: Metric) -> Self {
         let operation = operation.map(|f| {
@@ -311,7 +314,7 @@ impl Metric {
         }
     }
 
-    /// For a latency, its rank in thousandths: 990 for `p99`, 1000 for `max`.
+    /// For a latency, its percentile in thousandths: 990 for `p99`, 1000 for `max`. `None` for other metrics.
     #[must_use]
     pub fn permille(self) -> Option<u64> {
         match self {
@@ -342,13 +345,14 @@ impl Metric {
         matches!(self.unit(), Unit::PerSecond | Unit::Share)
     }
 
-    /// Whether it compares the quiet table with its baseline.
+    /// Whether the metric is goodput or slowdown, which compare the quiet table with its baseline.
     pub(crate) fn is_relative(self) -> bool {
         matches!(self, Self::Goodput | Self::Slowdown)
     }
 
     /// The minimum number of samples for a meaningful value. A percentile needs enough to expect three beyond it (the rule of
-    /// three): if none of 300 requests is slow, then fewer than 1 % are, with a confidence of 95 %.
+    /// three): if none of 300 requests is slow, then fewer than 1 % are, with a confidence of 95 %. Recovery needs 1
+    /// sample, goodput and slowdown need 100, and every other metric at least `SAMPLES_MIN`.
     #[must_use]
     pub fn min_samples(self) -> u64 {
         match self.permille() {

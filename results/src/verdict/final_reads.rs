@@ -25,7 +25,8 @@ pub struct Ending {
 }
 
 impl Ending {
-    /// The coverage of a history whose final reads began at `from_ns`. `ours` says that growler runs and heals the system.
+    /// Counts the written keys in `operations`, and those that lack a successful final read. The final reads began at `from_ns`.
+    /// `ours` says that growler runs and heals the system.
     #[must_use]
     pub fn of(operations: &[Operation<'_>], from_ns: u64, ours: bool) -> Self {
         Self::stored(FinalCoverage::of_run(operations, from_ns, None), ours)
@@ -59,7 +60,7 @@ impl Ending {
         self.ours && self.coverage().has_many_failures()
     }
 
-    /// How many keys lack a successful final read, and why. `None` if all have one.
+    /// A sentence that says how many written keys lack a successful final read, and why. `None` if all have one.
     pub(super) fn sentence(&self) -> Option<String> {
         self.first.is_some().then(|| self.coverage().to_string())
     }

@@ -17,7 +17,7 @@ const LISTED: usize = 1_000;
 /// Cuts a report's findings down to about `LISTED`, and records the full count of each name in its stats.
 ///
 /// A finding depends on the observations that earlier findings on its key excluded, so each key keeps a prefix of its findings. A
-/// key keeps all of them if the cut would drop the first finding of some [`FindingClass`].
+/// key keeps all of them if the cut would drop the first finding of some kind ([`FindingClass`]).
 pub(super) fn shorten(report: &mut Report) {
     if report.findings.len() <= LISTED {
         return;
@@ -45,7 +45,8 @@ pub(super) fn shorten(report: &mut Report) {
     }
 }
 
-/// Removes findings that another check also has. For example, a value that was never written also breaks linearizability.
+/// The findings in their given order, without those that duplicate a finding of another check. For example, a value that was
+/// never written also breaks linearizability. Two findings are duplicates only if `is_violation` gives the same result for both.
 pub(super) fn distinct<'f>(
     findings: impl Iterator<Item = &'f Finding>,
     is_violation: impl Fn(&Finding) -> bool,
@@ -97,8 +98,8 @@ pub(super) fn ranked<'a, T>(
     all.into_iter().map(|(_, one)| one).collect()
 }
 
-/// The total number of findings with this name, given that `listed` distinct ones are listed. A check that lists only some has
-/// the full count in its stats. Several checks may count the same findings, so this takes the maximum, not the sum.
+/// The total number of findings with this name: the largest of `listed`, the number that are shown, and each check's count in
+/// `stats`. A check may list only some of its findings. Several checks may count the same ones, so the counts are not summed.
 pub(super) fn total<'s>(
     name: &str,
     listed: usize,

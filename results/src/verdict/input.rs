@@ -70,19 +70,21 @@ impl VerdictInput {
             .unwrap_or_default()
     }
 
-    /// What the probes and the load showed about optional features.
+    /// Which optional features the server supports, according to the probes before the load and to the checks of the history.
     pub(super) fn feature_support(&self) -> FeatureSupport {
         let mut support = self.features.clone();
         support.extend(features_of(&self.evaluation).clone());
         support
     }
 
-    /// Adds the result of a check that looks at the run, not at its history.
+    /// Stores `report` as the result of the check `name`, replacing any earlier one, and labels its findings with that name. It
+    /// is for checks of the run itself, not of its history.
     pub fn add_check(&mut self, name: &str, report: Report) {
         self.evaluation.reports.insert(name.to_owned(), named(name, report));
     }
 
-    /// The evaluation of the history, combined with the checks of the run itself and with what the nodes' events excuse.
+    /// The evaluation of the history, extended with the coverage of the final reads and the checks `recovery` and `crashes`.
+    /// Results that a failed heal or a node's outage can explain are then discounted.
     pub(super) fn whole_evaluation(&self) -> Evaluation {
         let final_reads = self.run.as_ref().map(|run| {
             let ending = run.coverage.ending.as_ref().filter(|_| run.interrupted.is_none());
@@ -124,7 +126,8 @@ impl VerdictInput {
         reports
     }
 
-    /// The notes, which do not affect the verdict.
+    /// The remarks that are shown with the verdict and do not affect it: those of the run and of the checks, what an early end
+    /// of the load left untested, and details of violations.
     pub(crate) fn notes(&self) -> Vec<Note> {
         let of_run = self.run_notes.iter().filter(|note| note.kind != NoteKind::NodesNotWatched);
         let mut evaluation = self.whole_evaluation();
@@ -163,7 +166,7 @@ fn crash(crash: &Crash) -> Finding {
     run_finding(NODE_CRASHED, RunFacts::Crash { node, at_ns, reason }, sentence)
 }
 
-/// A finding of a check that looks at the run instead of its history.
+/// Creates a finding of the anomaly `name` that cites no operations, for a check of the run itself instead of its history.
 pub(crate) fn run_finding(name: &str, facts: RunFacts, explanation: String) -> Finding {
     Finding::of(Anomaly { explanation, ..Anomaly::claim(name, &[]) }, facts)
 }

@@ -38,8 +38,9 @@ impl LoadCoverage {
         &operations[operations.partition_point(|operation| operation.start_ns() < self.from_ns)..]
     }
 
-    /// Measures the coverage of `history`. If `long` is given, it is scanned instead, and `history` is its sample. The caller
-    /// adds the requirements, such as `--min-ok`.
+    /// Measures what the load in `history` covered: functions, faults, rejections, contention and final reads. If `long`, a
+    /// history too long for memory, is given, it is scanned instead, and `history` is a sample of it. The caller adds the
+    /// requirements, such as `--min-ok`.
     #[must_use]
     pub fn measure(&self, history: &History<'_>, long: Option<&LongHistory>) -> Coverage {
         let mut coverage = Coverage::of(&[], &self.plan, &self.functions, &self.faults, 0);
@@ -73,7 +74,8 @@ impl LoadCoverage {
         Coverage { refused, ending, exposure: Some(contention.exposure), ..coverage }
     }
 
-    /// The contention in the load, where writes whose observations are in `dropped` count as unacknowledged.
+    /// Counts the writes of the load that overlapped another write to their key. `dropped` lists the observations that the
+    /// checker excluded, whose writes count as unacknowledged.
     #[must_use]
     pub fn contention(&self, operations: Operations<'_>, dropped: &[Dropped]) -> Exposure {
         let mut contention = ContentionSum::default();

@@ -1,5 +1,8 @@
 //! What happened to a run's nodes: the lines of `node-events.jsonl`. They are only observations, from which [`super::nodes`]
 //! derives a verdict.
+//!
+//! An *agent* is growler's process on a node's host. A *probe* is a request that tests whether a node serves. Probes are sent in
+//! *rounds*, after a heal or at the end of the load.
 #![allow(missing_docs, reason = "internal, and most names suffice")]
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -10,7 +13,7 @@ use serde::{Deserialize, Serialize};
 use super::busy_time::BusyPeriod;
 use super::errors::ErrorCounts;
 
-/// Nanoseconds since the run began. It is negative for an event that a window of a watch inherits from before its start.
+/// Nanoseconds since the run began. It is negative for an event that a window of `growler watch` inherits from before its start.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 pub struct Time(pub i64);
 
@@ -57,7 +60,8 @@ pub enum Controller {
     External,
 }
 
-/// One observation. In a variant whose `node` is optional, `None` means all nodes, unless the variant says otherwise.
+/// One observation about a run's nodes, faults or probes. In a variant whose `node` is optional, `None` means all nodes, unless
+/// the variant says otherwise.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(tag = "event", rename_all = "kebab-case")]
 pub enum NodeEvent {
@@ -161,7 +165,7 @@ pub enum NodeEvent {
     },
 }
 
-/// The state of the cluster before the load.
+/// The cluster's nodes before the load, who controls each, and how long one may take to come back.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 pub struct Setting {
     pub nodes: BTreeMap<String, Controller>,
@@ -238,7 +242,8 @@ pub enum ExitKind {
 }
 
 impl Exit {
-    /// The best estimate of when it happened.
+    /// The best estimate of when the node exited: when it was last seen if no agent observed the exit, and otherwise when the
+    /// exit was noticed.
     pub(super) fn time(&self) -> Time {
         match self.kind {
             ExitKind::WithAgent | ExitKind::Unconfirmed => self.last_seen,
@@ -255,13 +260,13 @@ pub struct ProcessEnd {
     pub noticed: Time,
     /// Until when growler waited for a replacement process.
     pub waited_until: Time,
-    /// When another process took its place.
+    /// When another process replaced it.
     pub replaced: Option<Time>,
     /// When the whole node went down instead.
     pub node_down: Option<Time>,
 }
 
-/// How a supervised server ended.
+/// How a node's server process ended, while the supervisor that runs it lived on.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum EndCause {
@@ -334,7 +339,7 @@ impl ProbeRequest {
     }
 }
 
-/// What sentences and reports call the destination of a probe.
+/// The name of a probe's destination in messages: the node, or `the cluster` for `None`.
 pub(crate) fn destination(node: Option<&str>) -> &str {
     node.unwrap_or("the cluster")
 }

@@ -57,7 +57,8 @@ pub enum Readability {
     None,
 }
 
-/// Derives the verdict from a run's node events. The rounds of probes must be in time order, but other events need not be.
+/// Derives the crashes, outages, failures of the environment and notes from a run's node events. The result is empty without a
+/// `Begin` event. The rounds of probes must be in time order, but other events need not be.
 #[must_use]
 pub fn judge_nodes(events: &[NodeEvent]) -> NodeVerdict {
     let setting = events.iter().find_map(|event| match event {
@@ -136,7 +137,7 @@ impl<'a> Log<'a> {
         })
     }
 
-    /// Whether the node claimed to lead at this time.
+    /// Whether the latest claim that `leader` made up to `time` was to lead at least one partition.
     fn leads(&self, leader: &str, time: Time) -> bool {
         let claims = self.events.iter().filter_map(|event| match event {
             NodeEvent::Leads { node, at, partitions } if node == leader && *at <= time => {
@@ -166,7 +167,7 @@ struct Excuse {
     covers: Cover,
 }
 
-/// The failures that an excuse covers.
+/// The kinds of failure that an excuse covers.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Cover {
     /// Only the probes of one destination: the excuse's node or, without one, the clients' route to the cluster. The nodes
@@ -199,8 +200,8 @@ impl Excuse {
     }
 }
 
-/// Excuses all nodes for each missed round at whose deadline a corrupted node was the leader. Such a node need not serve, and the
-/// others may depend on its files.
+/// Returns an excuse for all nodes for each round of probes that missed its deadline while the leader was a node whose files
+/// growler had corrupted. Such a node need not serve, and the others may depend on its files.
 fn corrupted_leaders(log: &Log<'_>) -> Vec<Excuse> {
     let mut excuses = Vec::new();
     for Intervention { node, period, .. } in
@@ -314,7 +315,7 @@ fn judge_heals(log: &Log<'_>, verdict: &mut NodeVerdict) {
     }
 }
 
-/// A note for a run in which a node could have crashed unnoticed.
+/// A note that a node could have crashed unnoticed. `None` if growler started every node, and so sees each exit.
 fn unwatched(setting: &Setting) -> Option<Note> {
     let text = if setting.nodes.values().any(|controller| *controller == Controller::Agent) {
         "`alarms` count, but the death of a node only after growler has started or restarted it"

@@ -51,8 +51,9 @@ pub struct FailureReason {
 }
 
 impl FailureReason {
-    /// The reasons in a history, by function and outcome, the most frequent first. Operations without an error are left out.
-    /// `is_refusal` gets an error's name and its message.
+    /// Counts why a history's operations failed or are indeterminate, sorted by function and outcome and then the most frequent
+    /// first. Operations without an error are left out. `is_refusal(name, message)` says whether an error is the rejection of
+    /// an invalid request.
     #[must_use]
     pub fn table(events: &[Event], is_refusal: impl Fn(&str, &str) -> bool) -> Vec<Self> {
         let mut outcomes = Outcomes::default();
@@ -70,7 +71,8 @@ impl FailureReason {
     }
 }
 
-/// Formats the table as pairs of a label, such as `cas fail`, and the list of its reasons.
+/// Formats a sorted table of reasons as one pair for each function and outcome: a label such as `cas fail`, and a list of the
+/// first `LISTED_MAX` reasons with their counts, followed by the count of the rest.
 #[must_use]
 #[doc(hidden)]
 pub fn failure_lines(table: &[FailureReason]) -> Vec<(String, String)> {
@@ -129,7 +131,8 @@ pub struct Refused {
 }
 
 impl Refused {
-    /// The rejections by function. `is_refusal` is as for [`FailureReason::table`].
+    /// Counts the operations that were rejected as invalid, for each function that has any. `is_refusal(name, message)` says
+    /// whether an error is such a rejection.
     #[must_use]
     pub fn by_function(events: &[Event], is_refusal: impl Fn(&str, &str) -> bool) -> BTreeMap<String, Self> {
         let mut outcomes = Outcomes::default();
@@ -137,7 +140,7 @@ impl Refused {
         outcomes.refused()
     }
 
-    /// The reason, if so many operations of `f` were rejected that the run is vacuous.
+    /// A message if more than one in `ONE_IN` operations of the function `f` was rejected, which makes the run vacuous.
     pub(super) fn too_many(&self, f: &str) -> Option<String> {
         let Self { count: refused, of, reason } = self;
         (refused * ONE_IN > *of).then(|| {
@@ -240,7 +243,7 @@ impl Outcomes {
         }
     }
 
-    /// The operations by outcome.
+    /// The number of operations so far, by outcome.
     #[must_use]
     pub fn counts(&self) -> OpCounts {
         self.counts
@@ -252,13 +255,14 @@ impl Outcomes {
         &self.unserved
     }
 
-    /// Like `unserved`, for the final reads only.
+    /// The errors of the requests that were not served, from the start of the final reads on.
     #[must_use]
     pub fn unserved_final_reads(&self) -> &ErrorCounts {
         &self.unserved_final_reads
     }
 
-    /// See [`FailureReason::table`].
+    /// The reasons why operations failed or are indeterminate, with their counts, sorted by function and outcome and then the
+    /// most frequent first.
     #[must_use]
     pub fn failures(&self) -> Vec<FailureReason> {
         let mut table = Vec::new();

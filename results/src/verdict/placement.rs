@@ -66,14 +66,15 @@ pub struct PartitionPlacement {
 }
 
 impl FinalPlacement {
-    /// Checks the placement, and returns the check's name and its result.
+    /// Checks that each partition has enough replicas, on members and across zones, that each hash is covered once, and that no
+    /// change is pending. Returns the check's name and its result, which is undecided if the placement could not be read.
     #[must_use]
     pub fn check(&self) -> (String, CheckResult) {
         let (name, report) = self.report();
         (name.to_owned(), report.view())
     }
 
-    /// Like `check`, but returns a report whose findings have their facts.
+    /// Checks the placement like `check`, and returns the check's name with a report that keeps each finding's structured facts.
     #[doc(hidden)]
     #[must_use]
     pub fn report(&self) -> (&'static str, Report) {

@@ -17,6 +17,8 @@
 //!   check examined nothing, or its final reads failed.
 //!   A run must also meet its coverage requirements, unless it was interrupted.
 //!
+//! A *baseline* is the recorded results of an earlier run (`--baseline`). A *case* is one test of the workload `api`.
+//!
 //! `growler test`, `check` and `watch` use only these rules. A run without invocations shows no checks.
 //!
 //! The result depends only on the input, never on a clock, a file or the machine.
@@ -59,7 +61,8 @@ impl Reason {
     }
 }
 
-/// Every reason why the verdict is not `pass`. `found` are the distinct findings of `evaluation`, in display order.
+/// Every reason why the verdict is not `pass`. `found` are the distinct findings of `evaluation`, in display order, and `changes`
+/// the differences from the baseline. `admits(parent, child)` says whether the anomaly `parent` is `child` or a more general one.
 pub(super) fn reasons(
     input: &VerdictInput,
     evaluation: &Evaluation,
@@ -120,7 +123,7 @@ pub(super) fn reasons(
     reasons
 }
 
-/// Whether the run was complete, and the checks that could find this anomaly have finished.
+/// Whether the run was complete and had an `ok` operation, and the checks that could find this anomaly have finished.
 fn has_searched_for(
     anomaly: &str,
     input: &VerdictInput,
@@ -168,7 +171,8 @@ pub(super) fn error_behind(input: &VerdictInput, found: &[&Finding]) -> Option<R
     input.errors.most_frequent().filter(|_| has_finding || is_undecided || served_little)
 }
 
-/// The cases that got worse, and the features that were lost. They fail the gate however their findings are grouped.
+/// Up to three violations: one each for the cases that got worse than in the baseline, the cases that are no longer supported,
+/// and the features that were lost. The last two are omitted when the baseline is being updated.
 fn regressions(changes: &Changes) -> Vec<Reason> {
     let mut reasons = Vec::new();
     let mut failing = changes.failing_cases();
@@ -226,7 +230,7 @@ fn undecided_features(changes: &Changes) -> Option<Reason> {
     Some(Reason::new(Verdict::Unknown, text))
 }
 
-/// Turns an obstacle into a reason. `None` for a finding, because [`violations`] groups those by name.
+/// Turns something that prevents a pass into a reason. `None` for a finding, because [`violations`] groups those by name.
 fn reason(obstacle: &Obstacle<'_>) -> Option<Reason> {
     Some(match obstacle {
         Obstacle::Finding(_) => return None,
@@ -253,7 +257,8 @@ fn reason(obstacle: &Obstacle<'_>) -> Option<Reason> {
     })
 }
 
-/// The reasons that come from how the run ended.
+/// The reasons that come from how the run ended: defects of growler, an interruption, missing features, failures of the
+/// environment, and those that an older release recorded.
 fn run_reasons(run: &RunEnd) -> impl Iterator<Item = Reason> {
     let all = [
         (Verdict::Internal, run.internal.as_slice()),
@@ -266,7 +271,7 @@ fn run_reasons(run: &RunEnd) -> impl Iterator<Item = Reason> {
     all.chain(run.told.iter().map(|(verdict, why)| Reason::new(*verdict, why)))
 }
 
-/// The checks that failed without a finding. `--allow` and `--expect` match them by their own names.
+/// The names of the checks that failed without a finding. `--allow` and `--expect` match them by their own names.
 fn nameless(reports: &BTreeMap<String, Report>) -> impl Iterator<Item = &str> {
     let failed =
         reports.iter().filter(|(_, report)| report.valid == Validity::Invalid && report.findings.is_empty());
@@ -279,7 +284,8 @@ fn findings_of_cases(evaluation: &Evaluation) -> Vec<&Finding> {
     evaluation.findings().flat_map(|group| cases.findings_in(group)).collect()
 }
 
-/// One reason for each name that is neither allowed nor expected, with its total.
+/// One violation for each anomaly name among the findings in `found` that are also `obstacles`, and so not permitted. It quotes
+/// the first finding of that name, and counts the rest.
 fn violations(
     obstacles: &[Obstacle<'_>],
     reports: &BTreeMap<String, Report>,

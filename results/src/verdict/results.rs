@@ -141,7 +141,7 @@ pub enum Limitation {
     Untestable,
 }
 
-/// The number of a check's findings with each name, listed or not.
+/// The total number of a check's findings with each name, including those that its stats count but its `anomalies` omit.
 pub(crate) fn counts_by_name(check: &CheckResult) -> BTreeMap<&str, u64> {
     let listed = grouped(check.anomalies.iter().map(|anomaly| (anomaly.kind.as_str(), anomaly))).into_iter();
     listed
@@ -149,8 +149,8 @@ pub(crate) fn counts_by_name(check: &CheckResult) -> BTreeMap<&str, u64> {
         .collect_tree()
 }
 
-/// The number of keys on which a check found anomalies: ` on 2 of 40 keys`. Empty if it does not count keys, or there is
-/// only one.
+/// The number of keys on which a check found anomalies: ` on 2 of 40 keys`. Empty if there are none, or if the check counted
+/// fewer than two keys.
 #[must_use]
 #[doc(hidden)]
 pub fn on_keys(check: &CheckResult) -> String {
@@ -162,7 +162,8 @@ pub fn on_keys(check: &CheckResult) -> String {
 }
 
 impl Results {
-    /// Decides the verdict, and builds the results from it and from its input.
+    /// Decides the verdict, and builds the results from it and from `input`. `admits(parent, child)` says whether the anomaly
+    /// `parent` is `child` or a more general one. The caller adds the rest, such as `run`, `performance` and `objectives`.
     #[doc(hidden)]
     #[must_use]
     pub fn decide(input: &VerdictInput, admits: Admits<'_>) -> Self {
@@ -251,7 +252,7 @@ impl Results {
         self
     }
 
-    /// Whether this verdict applies, even if another outranks it.
+    /// Whether `verdict` is the final verdict, or one of those in `also` that it outranks.
     #[must_use]
     pub fn applies(&self, verdict: Verdict) -> bool {
         self.verdict == verdict || self.also.contains(&verdict)
@@ -284,7 +285,8 @@ impl Results {
         self.stored(anomaly).is_some_and(Finding::passes_baseline)
     }
 
-    /// The label that reports show beside an anomaly's name: `allowed`, or how it compares with the baseline.
+    /// The label that reports show beside an anomaly's name: `allowed`, or how it compares with `--baseline`. `None` if it is not
+    /// allowed and has no baseline status.
     #[must_use]
     pub fn label(&self, anomaly: &Anomaly) -> Option<&'static str> {
         self.standing(anomaly).label()
@@ -295,7 +297,8 @@ impl Results {
         Standing::of(baseline, self.allowed.contains(&anomaly.kind))
     }
 
-    /// The anomalies of all checks in display order, each with its check's name.
+    /// The anomalies of all checks, each with its check's name, in the order of `findings`: the forbidden and most severe first.
+    /// If `findings` does not match `checks`, they are taken from `checks`, and severity is ignored.
     #[must_use]
     pub fn all_worth_telling(&self) -> Vec<(&str, &Anomaly)> {
         if self.findings_match_checks() {
@@ -315,15 +318,15 @@ impl Results {
         )
     }
 
-    /// The findings in the order of their numbers, from 1, which the report, `exchanges.json` and `growler repro` share.
-    /// Anomalies of one type that name no operations are one finding.
+    /// The anomalies, each with its check's name, in the order in which the report, `exchanges.json` and `growler repro` number
+    /// them from 1. Of the anomalies of one type that name no operations, only the first is included.
     pub(crate) fn numbered(&self) -> impl Iterator<Item = (&str, &Anomaly)> {
         let mut seen = BTreeSet::new();
         let all = self.all_worth_telling().into_iter();
         all.filter(move |(_, anomaly)| !anomaly.ops.is_empty() || seen.insert(anomaly.kind.clone()))
     }
 
-    /// Whether `checks` has the same anomalies as `findings`.
+    /// Whether every entry of `findings` is in its check's `anomalies`, and every anomaly name in `checks` is in `findings`.
     fn findings_match_checks(&self) -> bool {
         let mut viewed: BTreeMap<_, Vec<&Anomaly>> = BTreeMap::new();
         for (name, check) in &self.checks {
@@ -359,7 +362,7 @@ impl Results {
         found
     }
 
-    /// The number of findings with each name, listed or not, in the order in which they are shown.
+    /// Each anomaly name in display order, with its total number of findings, including those that are counted but not listed.
     #[doc(hidden)]
     #[must_use]
     pub fn totals(&self) -> Vec<(&str, u64)> {
@@ -371,7 +374,7 @@ impl Results {
             .collect()
     }
 
-    /// The reasons that do not just report a finding.
+    /// The texts of the verdict's reasons, without those that report a finding.
     #[doc(hidden)]
     #[must_use]
     pub fn other_reasons(&self) -> Vec<&str> {
@@ -386,7 +389,8 @@ impl Results {
         self.reasons.iter().skip(skipped).map(String::as_str).collect()
     }
 
-    /// Adds a reason that arose after the verdict was decided. It can only make the verdict worse.
+    /// Adds the reason `why`, which arose after the verdict was decided, unless it is already listed. `verdict` replaces the
+    /// current verdict if it outranks it, and the outranked one is added to `also`.
     pub fn add(&mut self, verdict: Verdict, why: String) {
         let before = self.verdict;
         self.verdict = before.combine(verdict);

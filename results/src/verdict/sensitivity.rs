@@ -1,5 +1,7 @@
 //! A run's measured sensitivity, and whether it is high enough.
 //!
+//! A *mutation* is a simulated defect in a copy of the history. *Sensitivity* is the fraction of mutations that a check detects.
+//!
 //! Each check that passed measures its own ([`growler_checker::sensitivity`]). If several checks detect one kind of
 //! mutation, the best of them counts, which may be less than they detect together.
 //!
@@ -14,10 +16,11 @@ use growler_checker::sensitivity::{LEAST, Sensitivity, Tally, is_judged, shows_a
 
 use crate::text::words::join_and;
 
-/// A kind of mutation with fewer possible positions does not affect the verdict. At least this many are tried.
+/// The minimum number of possible positions in the history for a kind of mutation to affect the verdict. At least this many are
+/// tried.
 pub const PLACES_MIN: u64 = LEAST;
 
-/// The tally of each kind, from the check that detected the largest fraction.
+/// For each kind of mutation, the counts of the check that detected the largest fraction. `measured` is keyed by check name.
 #[must_use]
 pub fn by_kind(measured: &BTreeMap<String, Sensitivity>) -> BTreeMap<&str, &Tally> {
     let mut kinds: BTreeMap<&str, &Tally> = BTreeMap::new();
@@ -68,7 +71,7 @@ pub(super) fn shortfalls(
         .collect()
 }
 
-/// A confidence interval, unless it is a point: ` (0.43 to 0.56)`.
+/// Formats a confidence interval as ` (0.43 to 0.56)`. Empty if the interval is a point.
 #[must_use]
 pub fn within([low, high]: [f64; 2]) -> String {
     if low < high { format!(" ({low:.2} to {high:.2})") } else { String::new() }

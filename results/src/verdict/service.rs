@@ -1,4 +1,7 @@
 //! The verdict on the nodes' outages, as `test.json` stores it, and the check `recovery` that is derived from it.
+//!
+//! A *miss* is a probe, a request that tests whether a node serves, that was not served in time. It has a *doubt* if a busy
+//! machine may explain it.
 
 use growler_checker::Evaluation;
 use growler_checker::anomaly::{DIVERGED, NOT_RECOVERED, UNAVAILABLE};
@@ -102,7 +105,7 @@ impl ServiceVerdict {
         service
     }
 
-    /// The misses as [`RunEnd`] lists them.
+    /// All misses, with or without a doubt, converted to the entries of `not_recovered` in [`RunEnd`].
     #[must_use]
     pub fn not_recovered(&self) -> Vec<RecoveryMiss> {
         self.misses.iter().map(Miss::released).collect()
@@ -121,7 +124,8 @@ impl ServiceVerdict {
         self.misses.insert(place, miss);
     }
 
-    /// Classifies a failure on a busy machine by its most frequent error.
+    /// Classifies a failure on a busy machine by its most frequent `error`: `Slowness` if that is retryable or absent, or if an
+    /// earlier release recorded the run, and otherwise `LastingErrors`.
     pub(crate) fn doubt(&self, error: Option<&RequestError>) -> Doubt {
         Doubt::of(self.excuses_any_error || error.is_none_or(|error| error.is_retryable))
     }
@@ -147,7 +151,7 @@ impl ServiceVerdict {
     }
 
     /// Makes the check `convergence` undecided if the endpoint may hide replicas. Reads that agree prove nothing if all may have
-    /// come from one replica.
+    /// come from one replica. It does nothing if the check already found divergence, and an invalid result stays invalid.
     pub(super) fn doubt_convergence(&self, evaluation: &mut Evaluation) {
         let Some(report) = evaluation.reports.get_mut("convergence") else { return };
         if !self.has_hidden_replicas || report.findings.iter().any(|finding| finding.name() == DIVERGED) {
@@ -160,7 +164,8 @@ impl ServiceVerdict {
         }
     }
 
-    /// Removes the findings that an unhealed fault can explain. A check that has no findings left becomes undecided.
+    /// Removes the `unavailable` and `diverged` findings that a fault which growler failed to heal can explain. A check that has
+    /// no findings left becomes undecided, and any other that lost some gains a note.
     pub(super) fn excuse_history(&self, evaluation: &mut Evaluation) {
         let Some(since_ns) = self.unhealed_ns else { return };
         for report in evaluation.reports.values_mut() {
@@ -183,7 +188,8 @@ impl ServiceVerdict {
     }
 }
 
-/// Whether a finding assumes that the faults since this time were healed.
+/// Whether a fault that stayed active from `since_ns` on can explain a finding: `diverged`, or `unavailable` unless its network
+/// partition began before then.
 fn needs_heal(finding: &Finding, since_ns: u64) -> bool {
     match &finding.facts {
         Facts::Eventual(EventualFacts::Unavailable { partition_ns, .. }) => *partition_ns >= since_ns,

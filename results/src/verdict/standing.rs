@@ -25,7 +25,7 @@ impl Standing {
         if is_allowed && !standing.is_accepted() { Self::Allowed } else { standing }
     }
 
-    /// Whether the finding does not affect the verdict.
+    /// Whether the finding does not affect the verdict: it is neither forbidden nor new compared with the baseline.
     pub(crate) fn is_accepted(self) -> bool {
         !matches!(self, Self::Forbidden | Self::Baseline(BaselineStatus::New))
     }

@@ -13,7 +13,8 @@ use growler_checker::verdict::{Facets, Validity};
 use super::findings::total;
 use crate::text::words::{count, counted, join_and};
 
-/// For an invalid check of single items: which kinds of observation are wrong on their own, and which are right.
+/// A note that says whether reads, conditions and returned item images are each wrong, undecided or right when checked
+/// separately. `None` unless the check is invalid and examined at least two of these kinds.
 pub(super) fn facets(check: &Report) -> Option<String> {
     let Facets { reads, conditions, images } = check.facets.filter(|_| check.valid == Validity::Invalid)?;
     let all = check.stats.number(Stat::KEYS).unwrap_or_default();
@@ -56,7 +57,8 @@ pub(super) fn facets(check: &Report) -> Option<String> {
 /// healthy server rejects many, and one that ignores them on only some kinds of write rejects a few.
 const HELD_FOR_EACH_REFUSED: u64 = 20;
 
-/// A note that the server seems to ignore conditions altogether, which no single finding shows.
+/// A note that the server seems to ignore conditions altogether. `None` unless conditions were found wrong, and at least
+/// `HELD_FOR_EACH_REFUSED` passed for each one that was rejected.
 pub(super) fn ignores_conditions(check: &Report) -> Option<String> {
     let is_wrong = check.facets?.conditions.valid == Validity::Invalid;
     let (held, refused) =
@@ -67,7 +69,8 @@ pub(super) fn ignores_conditions(check: &Report) -> Option<String> {
     })
 }
 
-/// The number of allowed or expected findings of each name.
+/// A note that counts the `permitted` findings of each name and their keys, except those that `--baseline` accepts. `None` if
+/// there are none.
 pub(super) fn permitted(reports: &BTreeMap<String, Report>, permitted: &[&Finding]) -> Option<String> {
     let mut found: BTreeMap<&str, (usize, BTreeSet<_>)> = BTreeMap::new();
     for finding in permitted.iter().filter(|finding| !finding.passes_baseline()) {
@@ -86,7 +89,7 @@ pub(super) fn permitted(reports: &BTreeMap<String, Report>, permitted: &[&Findin
     (!all.is_empty()).then(|| format!("allowed or expected: {}", join_and(&all, "and")))
 }
 
-/// Notes for the checks in which anomalies that pass the baseline excluded most reads or writes.
+/// Notes that most reads or writes were excluded from checking, for the checks that found an anomaly which `--baseline` accepts.
 pub(super) fn hidden_by_known(reports: &BTreeMap<String, Report>) -> impl Iterator<Item = String> {
     reports
         .values()
@@ -94,7 +97,7 @@ pub(super) fn hidden_by_known(reports: &BTreeMap<String, Report>) -> impl Iterat
         .flat_map(too_little_left)
 }
 
-/// The reasons, if allowed anomalies excluded most reads or writes, so that too few were checked.
+/// One sentence for reads and one for writes, each only if allowed anomalies excluded more than half of them from the check.
 pub(super) fn too_little_left(check: &Report) -> Vec<String> {
     let short = [(Stat::READS, Stat::READS_LEFT), (Stat::WRITES, Stat::WRITES_LEFT)].into_iter().filter_map(
         |(all, left)| {

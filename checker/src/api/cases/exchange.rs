@@ -25,13 +25,15 @@ pub struct Exchange<'a> {
 }
 
 impl Exchange<'_> {
-    /// Whether the request itself may have caused its error, unlike throttling or a timeout.
+    /// Whether the request got a server error or lost its connection. The request itself may have caused those, unlike
+    /// throttling or a timeout.
     #[must_use]
     pub fn has_server_error(&self) -> bool {
         self.error.is_some_and(Support::is_server_error) || self.has_lost_connection()
     }
 
-    /// Whether the response leaves the request untested, as a conflict or throttling does.
+    /// Whether the server responded, but left the request untested: it cancelled a transaction for a transient reason such as a
+    /// conflict, failed a PartiQL statement without saying why, or returned every member of a batch as unprocessed.
     #[must_use]
     pub fn is_declined(&self) -> bool {
         let Outcome::Response(response) = self.outcome else { return false };
@@ -42,7 +44,8 @@ impl Exchange<'_> {
             || self.unprocessed() >= members.max(1)
     }
 
-    /// Whether one of the request's writes may still be applied.
+    /// Whether the request's effect is unknown: its outcome is indeterminate, or a statement of a PartiQL batch failed without
+    /// saying why.
     #[must_use]
     pub fn is_indeterminate(&self) -> bool {
         matches!(self.outcome, Outcome::Indeterminate) || self.has_undecided_statement()
@@ -62,7 +65,8 @@ impl Exchange<'_> {
         response.unprocessed_items.values().map(Vec::len).chain(reads).sum()
     }
 
-    /// The items of a Scan that reached its end, as the server spells them.
+    /// The items on all pages of the response's first Scan or Query, as the server returned them. `None` if there is no such
+    /// read, or it stopped before its last page.
     #[must_use]
     pub fn scanned_items(&self) -> Option<Vec<Item>> {
         let Outcome::Response(response) = self.outcome else { return None };

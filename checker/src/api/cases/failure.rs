@@ -110,8 +110,9 @@ impl Failure {
         }
     }
 
-    /// Whether this failure reproduces `original`. The kinds may differ, because a wrongly stored item can first show
-    /// as a wrong condition, result, index entry or stream record.
+    /// Whether this failure reproduces `original`: it has the same kind, or it is a wrongly stored item and `original` is a wrong
+    /// condition, result, index entry or stream record, as which such an item can first show. False if this failure may only be
+    /// lag (`is_overdue`), or follows a server error while `original` does not.
     #[must_use]
     pub fn reproduces(&self, original: &Self) -> bool {
         let is_stored = matches!(self.kind, Kind::WrongItem | Kind::RejectedRequestApplied);
@@ -161,14 +162,14 @@ impl Failure {
         self.irregular.iter().any(|(_, irregularity)| *irregularity == Irregularity::ServerError)
     }
 
-    /// Whether the failure appeared in the last read of a wait for an index or stream.
+    /// Whether the failing request has a deadline, which makes it the last read of a wait for an index or stream to catch up.
     #[must_use]
     pub fn is_at_deadline(&self) -> bool {
         self.requests.last().is_some_and(|request| request.deadline().is_some())
     }
 
-    /// Blames a wrong item on the last write, whichever key that write names. Call this only on a minimal failure:
-    /// there the item is right without the last write, so that write did the damage.
+    /// If the failure is a wrong item, sets `features` to those of the last write, whichever key that write names. Call this only
+    /// on a minimal failure: there the item is right without the last write, so that write did the damage.
     pub(super) fn blame_last_write(&mut self) {
         let last_write = self.requests.iter().rfind(|request| !request.writes().is_empty());
         if let Some(request) = last_write.filter(|_| self.kind == Kind::WrongItem) {
@@ -176,7 +177,8 @@ impl Failure {
         }
     }
 
-    /// The wrong result in one short line, which is the same on any keys and tables.
+    /// Describes the wrong result in one line, as `ASPECT: VALUE`, without the prefix and other details that vary between runs.
+    /// Text beyond `RESULT_MAX` characters is replaced by a digest.
     #[must_use]
     pub fn result(&self) -> String {
         let Difference { aspect, member, actual, .. } = &self.difference;
@@ -192,8 +194,8 @@ impl Failure {
         abridged(format!("{}{member}: {value}", aspect.as_str().unwrap_or_default()))
     }
 
-    /// The expected results, cut to the part in which the actual result differs. None if they depend on where the
-    /// server placed the items.
+    /// The expected results, cut to the part in which the actual result differs. None if they depend on the order
+    /// of a Scan or of equal index keys, which the server chooses.
     #[must_use]
     pub fn expected_result(&self) -> Option<String> {
         if self.depends_on_placement() {
@@ -249,7 +251,8 @@ impl Failure {
     }
 }
 
-/// What is wrong, without the data: an outcome, an item that is missing, unexpected or different, or a direction.
+/// Summarizes a difference without its data: the aspect of the response that is wrong, and either the actual outcome or one of
+/// "missing", "unexpected", "different", "too few" and "too many".
 fn outline(difference: &Difference) -> (Aspect, &str) {
     let expects_nothing = difference.expected.iter().all(Value::is_null);
     let word = match &difference.actual {

@@ -59,7 +59,7 @@ impl Member<'_> {
     }
 }
 
-/// A group in the making. Its example comes first.
+/// A group of failures that is still being built. Its first member is its example.
 struct Cluster<'a> {
     traits: Vec<Trait<'a>>,
     members: Vec<Member<'a>>,
@@ -157,7 +157,8 @@ impl<'a> Cluster<'a> {
         })
     }
 
-    /// How well a random case fits this cluster; higher is better. None if it does not fit.
+    /// How well a random case fits this cluster: `usize::MAX` if it has all of the cluster's traits, or else the most features
+    /// that it shares with a member that has its symptom. None if no member is similar enough.
     fn similarity(&self, random: &Member<'_>) -> Option<usize> {
         let Traits { keys, tested, stored } = Traits::of_failure(random.example);
         let has_trait = |one: &Trait<'_>| match one {
@@ -190,8 +191,9 @@ impl<'a> Cluster<'a> {
     }
 }
 
-/// The number of details that two failures share. None if the random failure is minimal and the two are still unlike:
-/// they share fewer than half of the details of either or, if it has no details, use different operations.
+/// The number of details (API features other than the most common) that two failures share. `known` is already in a group.
+/// None if the random failure is minimal and the two are still unlike: they share fewer than half of the details of either or,
+/// if it has no details, use different operations.
 fn overlap(known: &Failure, random: &Failure) -> Option<usize> {
     let [known_details, own_details] = [known, random].map(|failure| details(failure.features));
     let shared = own_details.iter().filter(|feature| known_details.contains(feature)).count();

@@ -55,8 +55,9 @@ impl Ledger {
         self.tables.insert(schema.name.clone(), Past::new(schema));
     }
 
-    /// Checks a request and its outcome. The caller must pass the requests on each table in the order in which they
-    /// were sent.
+    /// Checks a request and its outcome, updates the attempts and records that it affects, and returns the model's verdict on
+    /// the response. Only the requests of attempts and final reads are checked. The caller must pass the requests on
+    /// each table in the order in which they were sent.
     pub fn observe(&mut self, exchange: &Exchange<'_>) -> Verdict {
         self.hand_over(exchange);
         let verdict = match exchange.role {
@@ -196,8 +197,8 @@ impl Ledger {
         }
     }
 
-    /// Ends an attempt and adds its result to the record of its case. None if the attempt has sent nothing, or has
-    /// already ended.
+    /// Ends attempt `number`, adds its result to the record of its case, and returns that result. None if the attempt has sent
+    /// nothing, or has already ended.
     pub fn close(&mut self, number: u64) -> Option<Ending> {
         let replay = self.open.remove(&number)?;
         let attempt = Arc::clone(&replay.attempt);
@@ -232,7 +233,7 @@ impl Ledger {
         self.tables.contains_key(name)
     }
 
-    /// The model of an open attempt.
+    /// The model of the database that attempt `number` is checked against. None unless that attempt is open.
     #[must_use]
     pub fn database(&self, number: u64) -> Option<&Database> {
         self.open.get(&number).map(|replay| &replay.database)
@@ -244,8 +245,8 @@ impl Ledger {
         self.tables.get(table).is_some_and(|past| past.partitions.contains(&past.partition(&write.key)))
     }
 
-    /// The GetItem with which a passing case read this item, for a final read to repeat. None if the item was written
-    /// since.
+    /// The GetItem with which a passing case read this item, for a final read to repeat. None if no passing case read
+    /// it, or if it may have changed since.
     #[must_use]
     pub fn final_read(&self, table: &str, key: &Item) -> Option<Arc<Request>> {
         Some(Arc::clone(&self.tables.get(table)?.resting.get(key)?.read))
@@ -267,7 +268,7 @@ impl Ledger {
         self.cases.get(case).map_or(Standing::Undecided(None), |record| record.standing(self.error_repeats()))
     }
 
-    /// The features of case `id` that some passing neighbour lacks. A neighbour's id differs in only one part.
+    /// The API features that case `id` tests and some passing neighbour does not. A neighbour's id differs in only one part.
     #[must_use]
     pub fn distinguishing_features(&self, id: &str) -> Features {
         let Some(own) = self.cases.get(id) else { return Features::NONE };
@@ -296,7 +297,8 @@ impl Ledger {
         self.has_crashed
     }
 
-    /// The cases that were in flight when the server became unreachable for good, unless it is known to have crashed.
+    /// The ids of the cases that lost their connection just before the server became unreachable. Empty if it is reachable, or
+    /// if a case that ran alone was blamed for the crash.
     #[must_use]
     pub fn crash_suspects(&self) -> Vec<&str> {
         self.outage.unblamed().iter().map(|suspect| suspect.attempt.case.as_str()).collect()

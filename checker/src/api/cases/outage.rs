@@ -12,8 +12,8 @@ use super::exchange::Exchange;
 use super::failure::Failure;
 use crate::api::role::{Attempt, Role};
 
-/// The number of probes that must lose their connection before the server counts as gone. Behind a port forwarder,
-/// connections to a dead server are not refused but dropped.
+/// The number of probes (requests between cases) that must lose their connection before the server counts as gone. Behind a
+/// port forwarder, connections to a dead server are not refused but dropped.
 const LOST_PROBES: u32 = 3;
 
 /// An attempt that lost its connection while no fault was injected, and so may have crashed the server.
@@ -24,8 +24,8 @@ pub(super) struct Suspect {
 }
 
 impl Suspect {
-    /// Whether the response to `answered` proves that the server survived this attempt. A concurrent request on another
-    /// table may have been served just before the crash, so it proves nothing.
+    /// Whether the response to `answered` proves that the server survived this attempt: the attempt ran alone, or they share a
+    /// table or a case. Any other request may have been served concurrently, just before the crash.
     fn is_cleared_by(&self, answered: &Exchange<'_>) -> bool {
         let mut tables = answered.request.tables();
         let shares_table = tables.any(|name| self.failure.tables.iter().any(|own| own.name == *name));

@@ -38,14 +38,14 @@ pub struct CaseRecord {
     pub(super) is_transient: bool,
     /// Its most severe failure. Among equally severe failures the first is kept, unless it was partial.
     failure: Option<Failure>,
-    /// Whether all steps of one attempt were judged.
+    /// Whether all steps of one attempt were decided.
     is_complete: bool,
     error: Option<RecurringError>,
     /// The violations that followed an undecided step.
     partial_violations: BTreeMap<FailureSignature, Recurrence>,
     /// The latest reproduction of its failure on fresh keys.
     confirmed: Option<Failure>,
-    /// The wrong steps that an earlier revision of the rules judged differently.
+    /// The wrong steps that an earlier revision of the rules decided differently.
     pub(crate) revised: BTreeMap<StepResult, RuleChange>,
 }
 
@@ -155,8 +155,8 @@ impl CaseRecord {
         }
     }
 
-    /// Handles a complete repeat without a violation. A partial violation still stands, and becomes whole: the repeat
-    /// supplies the results of the steps before it.
+    /// Makes the case's partial violation whole, if it has one, after a repeat that decided every step and had no violation.
+    /// The repeat's `warning`, if any, supplies the results of the steps before the violation.
     fn complete_transient(&mut self, warning: Option<&Failure>) {
         let Some(partial) = self.failure.as_mut().filter(|failure| failure.follows_undecided_step) else {
             return;
@@ -167,7 +167,8 @@ impl CaseRecord {
         partial.follows_undecided_step = false;
     }
 
-    /// Adds an attempt that tried to shrink or confirm the case's failure.
+    /// Records an attempt that tried to shrink or confirm the case's failure. A reproduction on fresh keys becomes `confirmed`,
+    /// and a pass on fresh keys before any such reproduction sets `is_transient`. Any other violation counts for the case.
     fn add_trial(&mut self, purpose: Purpose, ending: &Ending) {
         self.is_transient |= purpose.needs_fresh_keys()
             && self.confirmed.is_none()
@@ -208,19 +209,19 @@ impl CaseRecord {
         error.failure.is_reproduced = error.recurrence.count > 1;
     }
 
-    /// Whether a server error went away in another attempt.
+    /// Whether the case's server error was transient: one attempt got it, and another decided every step.
     pub(super) fn has_passing_error(&self) -> bool {
         self.is_complete && self.error.is_some()
     }
 
-    /// The case's server error, if it has recurred often enough to count as a failure.
+    /// The case's server error, if it occurred in at least `repeats` attempts, at least `repeats / 2` of them without a fault.
     fn recurring_error(&self, repeats: u32) -> Option<&Failure> {
         let error = self.error.as_ref().filter(|error| error.recurrence.reaches(repeats))?;
         Some(&error.failure)
     }
 
     /// Whether the failure is whole: no step before it was undecided, or the same server errors and timeouts preceded
-    /// it often enough to count as part of the outcome.
+    /// it in `repeats` attempts (for timeouts, at least `NO_RESULT_REPEATS`), and so count as part of the outcome.
     fn is_whole(&self, failure: &Failure, repeats: u32) -> bool {
         if !failure.follows_undecided_step {
             return true;

@@ -22,7 +22,7 @@ use crate::api::role::{Attempt, Role};
 use crate::api::table::Table;
 use crate::api::value::{AttributeValue, Item, Text};
 
-/// What an attempt showed.
+/// The result of one attempt, once it has ended.
 #[derive(Debug, Clone)]
 pub struct Ending {
     /// Its first violation, or else its first warning.
@@ -34,13 +34,13 @@ pub struct Ending {
     /// The item that the attempt read last, if the attempt passed and had its own key prefix. A final read can check it
     /// again.
     pub resting: Option<Item>,
-    /// Whether every step was judged.
+    /// Whether every step was decided.
     pub is_complete: bool,
     /// Whether it was free of faults.
     pub is_calm: bool,
     /// Whether a step stayed undecided for a transient reason, such as a timeout or lag.
     pub is_disturbed: bool,
-    /// The wrong steps that an earlier revision of the rules judged differently.
+    /// The wrong steps that an earlier revision of the rules decided differently.
     pub(super) revised: BTreeMap<StepResult, RuleChange>,
 }
 
@@ -169,7 +169,8 @@ impl Replay {
         }
     }
 
-    /// An outcome without the items and stream records of earlier cases.
+    /// The exchange's outcome, without the items and stream records of other attempts. Only a poll, or a Scan that re-reads a
+    /// shared table, is filtered; its pages also lose their counts.
     fn own_part<'a>(&self, exchange: &Exchange<'a>, tables: &BTreeMap<Text, Past>) -> Cow<'a, Outcome> {
         let is_shared_scan = matches!(exchange.role, Role::Resync { .. }) && self.attempt.prefix.is_some();
         let is_poll = matches!(exchange.request.call, Call::Poll(_));
@@ -222,7 +223,8 @@ impl Replay {
         }
     }
 
-    /// The failure to report if the request itself caused its server error.
+    /// The failure to report for a request that got a server error at `step` (from 0), if the request turns out to cause it: a
+    /// wrong error type if the request is invalid, and otherwise a rejected valid request.
     pub(super) fn error_of(&self, exchange: &Exchange<'_>, step: usize) -> Failure {
         let (kind, expected) = match self.database.invalidity(exchange.request) {
             Some(reason) => (Kind::WrongErrorType(Some(reason)), reason.error()),

@@ -43,7 +43,7 @@ pub(super) struct Rule<'a> {
     pub(super) members: Vec<usize>,
 }
 
-/// Positions of cases.
+/// A set of cases, by their indexes in the list of failing or of passing cases.
 #[derive(Clone, Default)]
 struct BitSet(Vec<u64>);
 
@@ -102,7 +102,8 @@ struct Search<'s, 'a> {
     best: Candidate<'a>,
 }
 
-/// Finds rules that cover the failures, so that each failure is a member of exactly one rule.
+/// Finds rules that cover the failures, so that each failure is a member of exactly one rule. `passing` gives the traits of each
+/// passing case. Failures that no traits distinguish get rules without traits.
 pub(super) fn cover<'a>(
     failing: &[Failing<'a>],
     passing: impl Iterator<Item = BTreeSet<Trait<'a>>>,
@@ -144,8 +145,8 @@ pub(super) fn cover<'a>(
 }
 
 impl<'a> Search<'_, 'a> {
-    /// Tries adding each of `traits` to the chosen ones, recursively. `extent` has the cases that match the chosen
-    /// traits.
+    /// Tries adding each of `traits` to the chosen ones, recursively, and keeps the best rule in `best`. `extent` has the cases
+    /// that match the chosen traits.
     fn narrow(&mut self, extent: &Extent, traits: &[Trait<'a>]) {
         let fixed_bits = RULE_BITS + TRAIT_BITS * (self.chosen.len() + 1) as f64;
         for (at, next) in traits.iter().enumerate() {

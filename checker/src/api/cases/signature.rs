@@ -56,7 +56,7 @@ pub struct FailureRecord {
     pub note: Option<String>,
 }
 
-/// Lists the wrong steps, and then those without a result.
+/// Joins with semicolons the descriptions in `wrong`, and then `no result at step N` for each number in `without_result`.
 pub fn step_list<'a>(
     wrong: impl IntoIterator<Item = impl fmt::Display>,
     without_result: impl IntoIterator<Item = &'a usize>,
@@ -67,7 +67,7 @@ pub fn step_list<'a>(
 }
 
 impl FailureSignature {
-    /// The step of the violation that ended the attempt, if one did.
+    /// The number, from 1, of the step whose violation ended the attempt. None if the case had only warnings.
     #[must_use]
     pub fn violation_step(&self) -> Option<usize> {
         (!is_warning_name(&self.primary.name)).then_some(self.primary.step)

@@ -14,7 +14,7 @@ use crate::api::mismatch::{Difference, Kind};
 use crate::api::request::Request;
 use crate::api::value::Text;
 
-/// The cases that a counterexample stands for.
+/// The failing cases that were grouped into one finding, with details of the first, which gave the counterexample.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Source {
     /// The ids of the cases. The counterexample comes from the first.
@@ -36,7 +36,7 @@ pub struct Source {
     pub original: Option<Box<OriginalStep>>,
 }
 
-/// The wrong step of a case, as it was sent.
+/// The step of a case that got a wrong response, as it was sent before the counterexample was shrunk.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct OriginalStep {
     /// The number of the step, counted from 1.
@@ -58,7 +58,8 @@ impl OriginalStep {
 }
 
 impl Source {
-    /// `failure` is the failure of the first case, and `example` is what it was shrunk to.
+    /// Creates the source for the ids in `cases`, without traits or a neighbour. `failure` is the failure of the first case, and
+    /// `example` is what it was shrunk to. The original step is kept only if their requests differ.
     pub(crate) fn new(cases: Vec<Text>, failure: &Failure, example: &Failure) -> Self {
         Self {
             cases,

@@ -12,7 +12,7 @@ use crate::api::mismatch::{Aspect, Kind};
 use crate::api::request::{Call, Change, Request, Syntax, Write};
 use crate::api::role::{GENERATED, RANDOM};
 
-/// The features of a case's requests.
+/// The API features of a case's requests: those of its keys, those that it tests, and those of the items that it only stores.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(super) struct Traits {
     pub(super) keys: Features,
@@ -99,7 +99,7 @@ impl fmt::Display for Trait<'_> {
     }
 }
 
-/// How a failure shows.
+/// A coarse classification of a failure by what was wrong in the response. Failures with one cause tend to share it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Symptom<'a> {
     /// A condition or a filter was decided wrongly.

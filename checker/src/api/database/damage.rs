@@ -33,7 +33,8 @@ impl InvalidWrite {
         Self { op, request: Arc::clone(request), reason, schema: Arc::clone(&table.schema), before }
     }
 
-    /// Whether the item with this key, which is now `after`, has lost data.
+    /// Whether the item with this key, which is now `after` (`None` if absent), has lost data that the write did not ask to
+    /// change. False if its earlier content is unknown.
     pub(super) fn has_damaged(&self, key: &Item, after: Option<&Item>) -> bool {
         let Some(before) = self.before.get(key) else { return false };
         let mut actions = Vec::new();
@@ -102,7 +103,7 @@ fn survives(old: &AttributeValue, new: Option<&AttributeValue>, actions: &[&Acti
     }
 }
 
-/// Whether an action may change the value at its path in this way.
+/// Whether an update action may change the value at its path from `old` to `new`, where `None` means removed.
 fn permits(action: &Action, old: &AttributeValue, new: Option<&AttributeValue>) -> bool {
     match action {
         Action::Remove(_) => true,

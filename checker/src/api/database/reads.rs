@@ -46,7 +46,8 @@ impl Database {
         Some(Verdict::Mismatch(self.mismatch(request, defect)))
     }
 
-    /// The verdict on the errors of a PartiQL batch, whose statements fail one by one.
+    /// The mismatch for the first statement of a PartiQL batch of reads that was wrongly accepted or rejected. None if there is
+    /// no such statement.
     fn check_statement_errors(&self, request: &Arc<Request>, response: &Response) -> Option<Verdict> {
         let Some(Responses::ByMember(members)) = &response.responses else { return None };
         request.gets().iter().zip(members).enumerate().find_map(|(at, (get, member))| {
@@ -162,7 +163,8 @@ impl Database {
         })
     }
 
-    /// The mismatch of an item that a plain read showed. It blames the last write that no read has verified.
+    /// Builds the mismatch for a wrong item that a plain read showed. It blames a rejected write to the item if that explains the
+    /// change, or else the last applied write, or else the read itself.
     fn wrong_item(&self, get: &Get, difference: Difference) -> Box<Mismatch> {
         let read = Arc::new(Request::from(Call::Get(get.clone())));
         let cell = self.table(&get.table).and_then(|table| table.cells.get(&canonical(&get.key)));
@@ -247,7 +249,7 @@ impl Database {
     }
 
     /// Replaces the last request of a mismatch's sequence with `read`, which covers the whole table. Prepends puts of
-    /// the table's other items, so that the sequence still gives the same result.
+    /// the table's other items, so that the sequence still gives the same result. `difference` replaces the mismatch's own.
     fn widen(&self, mismatch: &mut Mismatch, read: &Arc<Request>, difference: Difference) {
         mismatch.sequence.pop();
         let written: Vec<_> = mismatch.sequence.iter().flat_map(|one| one.writes()).map(place).collect();

@@ -40,7 +40,8 @@ impl Tokens {
 }
 
 /// Checks the response to a `request` that reuses the token of the `committed` transaction. The same transaction must succeed,
-/// and any other must be rejected. None if the response is right, or is a transient cancellation.
+/// and any other must be rejected. Returns the kind of mismatch with the expected and actual outcomes, or None if the response is
+/// right, or is a transient cancellation.
 pub(super) fn check_repetition(
     committed: &Request,
     request: &Request,

@@ -19,7 +19,7 @@ use crate::api::validation::Invalid;
 use crate::api::value::Item;
 use crate::api::write::{Prediction, Reply};
 
-/// What became of one write of a request. The writes of a batch or transaction are its "members".
+/// Whether one member of a request was applied.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Fate {
     Applied,
@@ -108,7 +108,8 @@ impl Database {
         verdict
     }
 
-    /// Applies a request as a correct server would. Returns false, and changes nothing, if its result is unspecified.
+    /// Applies a request's writes to the model as a correct server would, which may be to reject them, and returns true. Returns
+    /// false, and changes nothing, if the result is unspecified or depends on an unknown item.
     pub fn assume(&mut self, request: &Arc<Request>) -> bool {
         if let Some(Precedent::Committed(_)) = self.tokens.precedent(request) {
             return true;
@@ -283,8 +284,8 @@ fn is_masked(prediction: &Prediction<'_>) -> bool {
     prediction.holds == Some(false) && prediction.invalid() == Some(Invalid::MissingOperand)
 }
 
-/// The warning for a member whose condition is false, but whose reason is that its update lacks an operand. Applications branch
-/// on `ConditionalCheckFailed`.
+/// The defect for the first member of a cancelled transaction whose condition is false, but whose cancellation reason is that its
+/// update lacks an operand. It matters because applications branch on `ConditionalCheckFailed`.
 fn hidden_condition(predictions: &[Prediction<'_>], reasons: &[Reason]) -> Option<Defect> {
     let is_hidden = |(prediction, reason): (&Prediction<'_>, &Reason)| {
         is_masked(prediction) && reason.error() == Some(VALIDATION)

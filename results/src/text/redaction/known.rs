@@ -66,7 +66,7 @@ impl SecretSet {
         others.values().for_each(|secret| self.add(secret));
     }
 
-    /// Adds the passwords of the URLs in a text.
+    /// Adds the passwords of the URLs in a text, both as written and percent-decoded.
     pub fn add_urls(&mut self, text: &str) {
         for place in url_passwords(text) {
             let password = &text[place];
@@ -75,7 +75,7 @@ impl SecretSet {
         }
     }
 
-    /// Adds the secrets in a line of shell or a URL.
+    /// Adds the secrets in a line of shell or a URL: the passwords of URLs, and the values after names such as `password`.
     pub fn add_line(&mut self, line: &str) {
         self.add_urls(line);
         for place in named_values(line) {
@@ -87,7 +87,7 @@ impl SecretSet {
         }
     }
 
-    /// Adds the secrets in a program's arguments.
+    /// Adds the secrets in a program's arguments: the values of options such as `--password`, and those that `add_line` finds.
     pub fn add_arguments(&mut self, arguments: &[String]) {
         let mut previous = "";
         for argument in arguments {
@@ -118,7 +118,7 @@ impl SecretSet {
     }
 
     /// Redacts a command that was made by filling a template with these secrets. A template can put a secret anywhere, so short
-    /// secrets are also redacted wherever they are a whole word.
+    /// secrets are also redacted wherever they are a whole word. The process-wide secrets are redacted too.
     #[must_use]
     pub fn redact_filled(&self, command: &str) -> String {
         let mut places = self.places(command);
@@ -186,8 +186,8 @@ fn is_in_name(text: &str, place: &Range<usize>) -> bool {
         || rest.starts_with("://")
 }
 
-/// Whether the match at `place` is part of a file name, of the name of a secret option or variable, or of a URL's scheme. These
-/// are left intact. Any other word may be passing the secret, as `user/secret` or a URL's path can.
+/// Whether a match in a command is part of the name of a script or an existing file, of a secret option's or variable's name, or
+/// of a URL's scheme. These are left intact. Any other word may be passing the secret, as `user/secret` or a URL's path can.
 fn is_in_syntax(command: &str, place: &Range<usize>) -> bool {
     let start = command[..place.start].trim_end_matches(is_path_character).len();
     let rest = command[place.end..].trim_start_matches(is_path_character);
@@ -208,12 +208,14 @@ pub fn masked(text: &str) -> Cow<'_, str> {
     masked_unless(text, is_own_word)
 }
 
-/// Whether a match of a plain secret in growler's own text is probably a coincidence.
+/// Whether a match of a plain secret in growler's own text is probably a coincidence: it is shorter than `RARE_CHARS_MIN`, or
+/// is part of a path or a name.
 fn is_own_word(text: &str, place: &Range<usize>) -> bool {
     place.len() < RARE_CHARS_MIN || is_in_name(text, place)
 }
 
-/// Like `masked`, for a user's command or URL, where far fewer matches are coincidences.
+/// Redacts the registered secrets in a user's command or URL. Short secrets stay. A plain one stays only within a file name, the
+/// name of a secret option or variable, or a URL's scheme.
 pub(crate) fn masked_command(text: &str) -> Cow<'_, str> {
     masked_unless(text, is_in_syntax)
 }

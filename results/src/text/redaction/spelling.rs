@@ -18,7 +18,7 @@ const BACKSLASHES_MAX: usize = 7;
 /// The length of the longest escape of one character: four percent-encoded bytes, or a surrogate pair in JSON.
 const ESCAPE_CHARS_MAX: usize = 12;
 
-/// A secret of at least [`CHARS_MIN`] characters.
+/// A secret of at least [`CHARS_MIN`] characters, prepared for searching text.
 #[derive(Clone)]
 pub(super) struct Pattern {
     pub(super) secret: String,
@@ -57,7 +57,7 @@ impl Pattern {
         starts.into_iter().filter_map(|start| Some(start..end_from(&self.secret, text, start)?)).collect()
     }
 
-    /// The matches at `start` of the secret's suffixes that have at least [`PART_CHARS_MIN`] characters.
+    /// The byte ranges of the matches, at offset `start`, of the secret's suffixes of [`PART_CHARS_MIN`] or more characters.
     fn find_tails(&self, text: &str, start: usize) -> impl Iterator<Item = Range<usize>> {
         let cuts = self.secret.char_indices().rev().skip(PART_CHARS_MIN - 1);
         let matching = cuts.filter(move |(_, first)| !spelling_lengths(*first, &text[start..]).is_empty());

@@ -33,7 +33,8 @@ fn is_quote(c: char) -> bool {
     c == '\'' || c == '"'
 }
 
-/// The byte ranges of the secrets in `NAME=VALUE`, `--NAME VALUE` and `"NAME": "VALUE"`, in a line of shell or of a log.
+/// The byte ranges of the secrets in `NAME=VALUE`, `--NAME VALUE` and `"NAME": "VALUE"`, in a line of shell or of a log. NAME
+/// must contain a word such as `password`. A reference such as `$TOKEN` and a limit such as `--max-tokens 100` are not secrets.
 pub(crate) fn named_values(text: &str) -> Vec<Range<usize>> {
     let mut found = Vec::new();
     let mut at = 0;
@@ -49,7 +50,8 @@ pub(crate) fn named_values(text: &str) -> Vec<Range<usize>> {
     found
 }
 
-/// If the name at `place` is that of a secret, returns the range of the value after it, without its outer quotes.
+/// If the given byte range of `text` is the name of a secret, returns the range of the value after it, without its outer quotes.
+/// `None` also if the value is missing, a reference such as `$TOKEN`, or a numeric limit.
 fn value_after(text: &str, place: Range<usize>) -> Option<Range<usize>> {
     let before = &text[..place.start];
     let rest = &text[place.end..];
@@ -118,8 +120,8 @@ fn open_quote(text: &str) -> Option<char> {
     open
 }
 
-/// The length of the shell word at the start of `text`, without its closing quote. A word may have several quoted parts, as
-/// `a'\''b` has.
+/// The length in bytes of the shell word at the start of `text`, without its closing quote. A word may have several quoted
+/// parts, as `a'\''b` has.
 ///
 /// `opening` is the quote that the word begins in. `enclosing` is the quote around the whole command, which may close directly
 /// after the word.
@@ -172,7 +174,7 @@ pub(super) fn url_passwords(text: &str) -> Vec<Range<usize>> {
 }
 
 /// The offset at which a secret begins in a program's argument, given the argument before it. The secret extends to the end of
-/// the argument, because no shell splits it.
+/// the argument, because no shell splits it. `None` unless it follows an option such as `--password`, or is in `PASSWORD=VALUE`.
 pub(super) fn start_in_argument(previous: &str, argument: &str) -> Option<usize> {
     let follows_option = previous.starts_with('-') && previous.chars().all(is_name_character);
     if follows_option && is_secret_name(previous) && !argument.starts_with("--") {
@@ -185,7 +187,7 @@ pub(super) fn start_in_argument(previous: &str, argument: &str) -> Option<usize>
     (!is_limit(name, &argument[start..])).then_some(start)
 }
 
-/// A program's arguments without the values of secret options and variables.
+/// A program's arguments, with the values of secret options and variables replaced by `REDACTED`.
 #[must_use]
 pub fn redacted_arguments(arguments: &[String]) -> Vec<String> {
     let mut kept = Vec::new();

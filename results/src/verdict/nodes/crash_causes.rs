@@ -1,6 +1,6 @@
 //! The causes of a node's crash, and the sentence that lists them.
 
-/// What one event says about a crash. Each has a clause that begins with "it" or "its".
+/// One cause of a node's crash, by the source of the evidence. Each holds a clause that begins with "it" or "its".
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Cause {
     /// Growler observed it, and has no log of it.
@@ -11,8 +11,8 @@ pub(super) enum Cause {
     Reported(String),
 }
 
-/// Joins the distinct causes of a node's crash into one sentence. If the log explains a cause and none is `Reported`, the
-/// sentence ends with the log's path.
+/// Joins the distinct causes of a node's crash with semicolons, the `Reported` ones last. If one is `Logged` and none is
+/// `Reported`, the sentence ends with the path of the node's log.
 pub(super) fn sentence(node: &str, causes: &[Cause]) -> String {
     let mut observed = Vec::new();
     let mut reported = Vec::new();

@@ -1,5 +1,8 @@
 //! Decides which exits, failed starts and alarms are crashes. An undecided exit blames no node, and lets no run pass.
 //!
+//! An *agent* is growler's process on a node's host. An *intervention* is a period in which growler acted on a node in a way
+//! that may end its process. `deadline` is how long a node may take to come back.
+//!
 //! If the process of a node with an agent ends although growler did not stop it, the first matching row applies.
 //!
 //! | the process ended | result |
@@ -45,13 +48,13 @@ const REAPED_WITHIN: Duration = Duration::from_millis(250);
 /// How late the end of a supervised server may be reported, because the server is polled.
 const SERVER_END_LAG: Duration = Duration::from_secs(1);
 
-/// What one event means for its run.
+/// The classification of one exit, failed start or alarm of a node: a crash, a possible crash, or harmless.
 #[derive(Debug)]
 enum Judgement {
     Crash(Cause),
     /// A crash that a disk fault allows, with a clause that begins with "it".
     Allowed(String),
-    /// The node may be down through no fault of its own, which excuses its outage. This text and the next follow its name.
+    /// The node may be down through no fault of its own, which excuses its outage. The text follows the node's name.
     Undecided(String),
     /// The node is still down, perhaps without a crash. Its outage is not excused.
     StillDown(String),
@@ -186,7 +189,7 @@ fn covers_crash(excuse: &Excuse, node: &str, at: Time) -> bool {
     excuse.covers == Cover::OutagesAndCrashes && excuse.is_for(Some(node)) && excuse.period.overlaps(at, at)
 }
 
-/// Whether the disk had a fault at that time, or up to `lag` earlier.
+/// Whether one of `interventions` was injecting disk errors or had corrupted files at time `at`, or up to `lag` earlier.
 fn has_disk_fault(interventions: &[&Intervention], at: Time, lag: Duration) -> bool {
     let mut faults =
         interventions.iter().filter(|one| matches!(one.action, Action::DiskErrors | Action::Corruption));
@@ -387,8 +390,8 @@ fn add_possible_crash(verdict: &mut NodeVerdict, node: &str, what: &str) {
     verdict.add_environment(format!("{node} {what}, so growler cannot tell whether it crashed"));
 }
 
-/// A note that lists the node's failures that disk faults have `allowed`, and says if it was corrupted. `None` if neither
-/// applies.
+/// A note that lists the first few of `allowed`, the node's failures during disk faults, and says if growler corrupted its
+/// files. `None` if there were no such failures and no corruption.
 fn note_on_disk(node: &str, interventions: &[&Intervention], allowed: &[String]) -> Option<String> {
     const SHOWN: usize = 4;
     let mut failures = allowed[..allowed.len().min(SHOWN)].join("; ");

@@ -58,7 +58,8 @@ impl Disruptions {
         parts.join(", ")
     }
 
-    /// Adds the counts of another run. Disk sites are left out, since runs share them.
+    /// Adds another run's failovers, full restarts, scenarios and crash points, and keeps the larger `longest_lag`. The other
+    /// fields are unchanged.
     pub(crate) fn add(&mut self, other: &Self) {
         self.failovers = [self.failovers, other.failovers].into_iter().flatten().reduce(u64::saturating_add);
         self.full_restarts = self.full_restarts.saturating_add(other.full_restarts);
@@ -83,13 +84,13 @@ impl Disruptions {
         (self.crash_points > 0).then(|| format!("{crashes} at a disk call"))
     }
 
-    /// `compact × 12, defragment × 9`. Empty without maintenance.
+    /// Lists how often each maintenance command succeeded: `compact × 12, defragment × 9`. Empty if none did.
     pub(crate) fn describe_maintenance(&self) -> String {
         let counts = self.maintenance.iter().map(|(name, count)| format!("{name} × {count}"));
         Vec::from_iter(counts).join(", ")
     }
 
-    /// The reason, if the run lacks the crash points or the failovers that it requires.
+    /// A message if the run reached none of its planned crash points, or had fewer failovers than `--min-failovers` requires.
     pub(crate) fn shortfall(&self) -> Option<String> {
         if self.needs_crash_point && self.crash_points == 0 {
             return Some("no crash point of the plan was reached".to_owned());
@@ -102,7 +103,7 @@ impl Disruptions {
     }
 }
 
-/// Counts failovers in a node log, which may still grow.
+/// Counts failovers incrementally in a run's list of node events, which may still grow.
 #[derive(Debug, Default)]
 pub struct FailoverCount {
     since: Time,
@@ -110,7 +111,7 @@ pub struct FailoverCount {
     events: usize,
 }
 
-/// The leaders of one partition.
+/// The leadership of one partition: who claims it, its current and previous leaders, and its failovers so far.
 #[derive(Debug, Default)]
 struct Succession {
     claimants: Vec<String>,

@@ -1,5 +1,8 @@
 //! Decides who is to blame for probes that were not served in time. [`cause`] has the rules.
 //!
+//! A *probe* is a request that tests whether a node serves. Probes are sent in *rounds*, after a heal or at the end of the load.
+//! An *outage* is the probes of one round that one node did not serve by the deadline.
+//!
 //! For a node that missed a probe, the first that matches applies:
 //!
 //! - It had an excuse: a failed heal, a lost host, a failing client, a corrupted leader, or a lack of disk space or file
@@ -47,7 +50,7 @@ struct Outage<'a> {
     past: Past,
 }
 
-/// What the earlier rounds showed of a node.
+/// What the earlier rounds showed of a node: when it last served, and since when it has missed probes.
 #[derive(Clone, Copy, Default)]
 struct Past {
     /// The start of the last round in which it served everything.
@@ -133,7 +136,8 @@ fn is_stopped(outage: &Outage<'_>, cause: Cause<'_>, log: &Log<'_>) -> bool {
     matches!(cause, Cause::Outside) && (outage.is_unreachable() || outage.is_throttled() || is_older)
 }
 
-/// The cause of an outage, by the first rule in the module's header that applies. `active` are the excuses for its round.
+/// The cause of an outage, by the first rule in the module's header that applies. `active` are the excuses for its round, and
+/// `downtimes` the periods for which crashes kept nodes down.
 fn cause<'e>(
     outage: &Outage<'_>,
     active: &[&'e Excuse],
@@ -161,7 +165,8 @@ fn cause<'e>(
     }
 }
 
-/// Whether the event is a fault that reached the node after it last served, and before it is known to have failed.
+/// Whether the event is a fault that reached the outage's node after it last served, and no later than `failed_by`, the time by
+/// which the node is known to have failed.
 fn may_have_caused(event: &NodeEvent, outage: &Outage<'_>, failed_by: Time) -> bool {
     let NodeEvent::Fault { reach, period, .. } = event else { return false };
     let is_timely = outage.may_follow(*period, failed_by);
@@ -219,7 +224,7 @@ impl Outage<'_> {
         self.node == Some(downtime.node) && downtime.period.overlaps(self.round.deadline, self.round.deadline)
     }
 
-    /// Whether another node served a request that this one did not.
+    /// Whether another node served, in the same round, a request that this one did not.
     fn is_served_elsewhere(&self) -> bool {
         let mut served = self.round.probes.iter().filter(|probe| self.round.has_served(probe));
         served.any(|other| self.probes.iter().any(|missed| missed.request == other.request))
@@ -245,7 +250,8 @@ fn readability(outage: &Outage<'_>, cause: Cause<'_>) -> Readability {
 }
 
 /// Adds the outage's probes to the verdict as misses. Returns whether any is definite, that is, not explained by a busy machine.
-/// That never explains the outage of a node that has crashed.
+/// That never explains the outage of a node that has crashed. At the end of the load, an outage that was already reported adds
+/// nothing, and gives true.
 fn add_misses(outage: &Outage<'_>, has_crashed: bool, log: &Log<'_>, verdict: &mut NodeVerdict) -> bool {
     let round = outage.round;
     if round.occasion == Occasion::EndOfLoad && outage.past.is_reported {
