@@ -186,8 +186,8 @@ mod tests {
     fn where_several_apply_their_order_decides() {
         let order = [1, 255, 130, 4, 2, 3, 0];
         let by_code = |code| Verdict::ALL.into_iter().find(|v| v.exit_code() == code).unwrap();
-        for (place, &winner) in order.iter().enumerate() {
-            for &loser in &order[place..] {
+        for (rank, &winner) in order.iter().enumerate() {
+            for &loser in &order[rank..] {
                 assert_eq!(by_code(winner).combine(by_code(loser)).exit_code(), winner);
                 assert_eq!(by_code(loser).combine(by_code(winner)).exit_code(), winner);
             }

@@ -142,11 +142,11 @@ impl Exposure {
             ("deletes", self.deletes),
             ("checks", self.checks),
         ];
-        let told = sorts.iter().filter(|(_, raced)| raced.operations > 0).map(|(name, raced)| {
+        let parts = sorts.iter().filter(|(_, raced)| raced.operations > 0).map(|(name, raced)| {
             format!("{} of {} {name} ({} ok)", raced.overlapped, raced.operations, raced.acknowledged)
         });
-        let told: Vec<_> = told.collect();
-        if told.is_empty() { "no writes".to_owned() } else { told.join(", ") }
+        let parts: Vec<_> = parts.collect();
+        if parts.is_empty() { "no writes".to_owned() } else { parts.join(", ") }
     }
 }
 
@@ -231,8 +231,8 @@ mod tests {
         assert_eq!(exposure.blind, raced(3, 2, 1), "on another key, or with a read, it is no race");
         assert_eq!(exposure.deletes, raced(2, 1, 0));
         assert_eq!(exposure.acknowledged(), 1);
-        let told = "1 of 1 conditional writes (0 ok), 2 of 3 writes (1 ok), 1 of 2 deletes (0 ok)";
-        assert_eq!(exposure.words(), told);
+        let expected = "1 of 1 conditional writes (0 ok), 2 of 3 writes (1 ok), 1 of 2 deletes (0 ok)";
+        assert_eq!(exposure.words(), expected);
         for (dropped, left) in [
             (Dropped::whole(Some(0), Facet::Acknowledgements), 0),
             (Dropped::whole(Some(0), Facet::Images), 1),

@@ -218,9 +218,9 @@ mod tests {
         };
         let coverage =
             Coverage { cut: Some(cut), faults: [("kill".to_owned(), kill)].into(), ..Coverage::default() };
-        let told = "the cap of 400 requests ended the load after 5.000 s of 20.000 s, so that 75.00 % of the time \
+        let note = "the cap of 400 requests ended the load after 5.000 s of 20.000 s, so that 75.00 % of the time \
                     was not tested; planned faults that were not reached: 2 kill";
-        assert_eq!(coverage.untested_by_cut().as_deref(), Some(told));
+        assert_eq!(coverage.untested_by_cut().as_deref(), Some(note));
         assert_eq!(Coverage::default().untested_by_cut(), None);
     }
 }

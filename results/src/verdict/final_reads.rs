@@ -129,9 +129,9 @@ mod tests {
         );
         assert!(!ending(40, 1, 2).is_not_recovered(), "who was not asked is not to blame");
         assert!(ending(40, 3, 0).is_not_recovered());
-        let told = ending(40, 1, 0).sentence().unwrap();
+        let sentence = ending(40, 1, 0).sentence().unwrap();
         assert_eq!(
-            told,
+            sentence,
             "no final read of 1 of 40 keys that were written succeeded (including k7): the final state of \
              these keys is unchecked"
         );

@@ -369,9 +369,9 @@ mod tests {
         };
         assert_eq!(refused(0), BTreeMap::new());
         assert_eq!(refused(2)["cas"].too_many("cas"), None);
-        let told = refused(50)["cas"].too_many("cas").unwrap();
+        let reason = refused(50)["cas"].too_many("cas").unwrap();
         assert_eq!(
-            told,
+            reason,
             "50 of 200 `cas` operations (25.00 %) were rejected as invalid requests: ValidationException \
              (unsupported)"
         );

@@ -395,8 +395,8 @@ impl Results {
         let before = self.verdict;
         self.verdict = before.combine(verdict);
         for outranked in [before, verdict] {
-            let told = self.also.contains(&outranked);
-            if outranked != self.verdict && outranked != Verdict::Pass && !told {
+            let is_listed = self.also.contains(&outranked);
+            if outranked != self.verdict && outranked != Verdict::Pass && !is_listed {
                 self.also.push(outranked);
             }
         }

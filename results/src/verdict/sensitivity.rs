@@ -86,10 +86,10 @@ fn rounded_down(share: f64) -> f64 {
 mod tests {
     use super::*;
 
-    fn tally(places: u64, refuted: u64, rest: &[(&str, u64)]) -> Tally {
+    fn tally(positions: u64, refuted: u64, rest: &[(&str, u64)]) -> Tally {
         let injected = refuted + rest.iter().map(|(_, count)| count).sum::<u64>();
         let rest = rest.iter().map(|&(name, count)| (name.to_owned(), count)).collect();
-        Tally { places, injected, refuted, rest }
+        Tally { places: positions, injected, refuted, rest }
     }
 
     fn measured(of: &[(&str, &[(&str, Tally)])]) -> BTreeMap<String, Sensitivity> {
@@ -117,8 +117,8 @@ mod tests {
 
     #[test]
     fn a_kind_with_few_places_does_not_decide() {
-        let few = |places| {
-            measured(&[("linearizable", &[("delete-undone", tally(places, 0, &[("concurrent", 19)]))])])
+        let few = |positions| {
+            measured(&[("linearizable", &[("delete-undone", tally(positions, 0, &[("concurrent", 19)]))])])
         };
         assert!(shortfalls(&few(PLACES_MIN - 1), 0.5, |_| false).is_empty());
         assert_eq!(shortfalls(&few(PLACES_MIN), 0.5, |_| false).len(), 1);

@@ -120,8 +120,8 @@ impl ServiceVerdict {
     /// Inserts a miss in order of doubt. Reports match findings with misses by position, so the doubtful misses, which may
     /// produce no finding, go last.
     pub(super) fn add_miss(&mut self, miss: Miss) {
-        let place = self.misses.partition_point(|known| known.doubt <= miss.doubt);
-        self.misses.insert(place, miss);
+        let position = self.misses.partition_point(|known| known.doubt <= miss.doubt);
+        self.misses.insert(position, miss);
     }
 
     /// Classifies a failure on a busy machine by its most frequent `error`: `Slowness` if that is retryable or absent, or if an

@@ -33,7 +33,7 @@ pub(super) fn facets(check: &Report) -> Option<String> {
         return None;
     }
 
-    let mut told = Vec::new();
+    let mut clauses = Vec::new();
     for (how, answer) in
         [("wrong", Validity::Invalid), ("undecided", Validity::Unknown), ("right", Validity::Valid)]
     {
@@ -42,15 +42,15 @@ pub(super) fn facets(check: &Report) -> Option<String> {
             let names: Vec<&str> = such.iter().map(|&(name, _)| name).collect();
             let everywhere =
                 if all == 1 { String::new() } else { format!(" on all {}", counted(all, "key")) };
-            told.push(format!("{} are {how}{everywhere}", join_and(&names, "and")));
+            clauses.push(format!("{} are {how}{everywhere}", join_and(&names, "and")));
         } else {
-            told.extend(
+            clauses.extend(
                 such.iter()
                     .map(|(name, share)| format!("{name} are {how} on {}", counted(share.keys, "key"))),
             );
         }
     }
-    Some(format!("checked separately: {}", told.join("; ")))
+    Some(format!("checked separately: {}", clauses.join("; ")))
 }
 
 /// A server seems to ignore conditions if some wrongly passed, and this many passed for each one that was rejected. A
@@ -103,10 +103,10 @@ pub(super) fn too_little_left(check: &Report) -> Vec<String> {
         |(all, left)| {
             let name = all.name();
             let (all, left) = (check.stats.number(all)?, check.stats.number(left)?);
-            let (all_told, left_told) = (count(all), count(left));
+            let (all_text, left_text) = (count(all), count(left));
             (left * 2 < all).then(|| {
                 format!(
-                    "only {left_told} of {all_told} {name} remain to be checked beside the allowed anomalies"
+                    "only {left_text} of {all_text} {name} remain to be checked beside the allowed anomalies"
                 )
             })
         },

@@ -68,8 +68,8 @@ impl SecretSet {
 
     /// Adds the passwords of the URLs in a text, both as written and percent-decoded.
     pub fn add_urls(&mut self, text: &str) {
-        for place in url_passwords(text) {
-            let password = &text[place];
+        for range in url_passwords(text) {
+            let password = &text[range];
             self.add(password);
             self.add(&percent_decoded(password));
         }
@@ -78,8 +78,8 @@ impl SecretSet {
     /// Adds the secrets in a line of shell or a URL: the passwords of URLs, and the values after names such as `password`.
     pub fn add_line(&mut self, line: &str) {
         self.add_urls(line);
-        for place in named_values(line) {
-            let value = &line[place];
+        for range in named_values(line) {
+            let value = &line[range];
             self.add(value);
             self.add(&shell_decoded(value));
             // The secret may end before the shell word does, as in `"password=x host=h"`.
@@ -121,14 +121,14 @@ impl SecretSet {
     /// secrets are also redacted wherever they are a whole word. The process-wide secrets are redacted too.
     #[must_use]
     pub fn redact_filled(&self, command: &str) -> String {
-        let mut places = self.places(command);
+        let mut ranges = self.places(command);
         for secret in &self.short {
             let found = command.match_indices(secret.as_str()).map(|(at, _)| at..at + secret.len());
-            places.extend(found.filter(|place| is_whole_value(command, place)));
+            ranges.extend(found.filter(|range| is_whole_value(command, range)));
         }
 
         // The command may also contain a registered secret, such as one from the environment.
-        masked_command(&replaced(command, places)).into_owned()
+        masked_command(&replaced(command, ranges)).into_owned()
     }
 
     /// The secrets themselves.
@@ -138,22 +138,22 @@ impl SecretSet {
 
     /// The byte ranges of `text` that must be redacted.
     fn places(&self, text: &str) -> Vec<Range<usize>> {
-        let mut places: Vec<_> = self.long.iter().flat_map(|pattern| pattern.find(text)).collect();
+        let mut ranges: Vec<_> = self.long.iter().flat_map(|pattern| pattern.find(text)).collect();
         for secret in self.short.iter().filter(|secret| text.contains(*secret)) {
             let supplied = named_values(text).into_iter().chain(url_passwords(text));
-            let own = supplied.filter(|place| text[place.start..].starts_with(secret));
-            places.extend(own.map(|place| place.start..place.start + secret.len()));
+            let own = supplied.filter(|range| text[range.start..].starts_with(secret));
+            ranges.extend(own.map(|range| range.start..range.start + secret.len()));
         }
-        places
+        ranges
     }
 }
 
 /// Whether a part of a command is a word, or the value of a short option such as `-pVALUE`.
-fn is_whole_value(command: &str, place: &Range<usize>) -> bool {
-    let before = &command[..place.start];
+fn is_whole_value(command: &str, range: &Range<usize>) -> bool {
+    let before = &command[..range.start];
     let follows_option = matches!(before.as_bytes(), [.., b' ' | b'\'' | b'"', b'-', _]);
     let begins = follows_option || !before.ends_with(char::is_alphanumeric);
-    begins && !command[place.end..].starts_with(char::is_alphanumeric)
+    begins && !command[range.end..].starts_with(char::is_alphanumeric)
 }
 
 /// Whether a secret is an ordinary word such as `postgres`, which names and paths may contain by chance.
@@ -172,9 +172,9 @@ fn is_path_character(c: char) -> bool {
 
 /// Whether a part of a text belongs to a path or a name, as in `postgres.toml`, `postgres://` and `password=`. Replacing it
 /// there would break a run's links and commands.
-fn is_in_name(text: &str, place: &Range<usize>) -> bool {
-    let rest = &text[place.end..];
-    let before = text[..place.start].rsplit(|c| !is_path_character(c)).next().unwrap_or_default();
+fn is_in_name(text: &str, range: &Range<usize>) -> bool {
+    let rest = &text[range.end..];
+    let before = text[..range.start].rsplit(|c| !is_path_character(c)).next().unwrap_or_default();
     let after = rest.split(|c| !is_path_character(c)).next().unwrap_or_default();
 
     // Neither the dash of `-pVALUE` nor the end of a sentence makes a name.
@@ -188,9 +188,9 @@ fn is_in_name(text: &str, place: &Range<usize>) -> bool {
 
 /// Whether a match in a command is part of the name of a script or an existing file, of a secret option's or variable's name, or
 /// of a URL's scheme. These are left intact. Any other word may be passing the secret, as `user/secret` or a URL's path can.
-fn is_in_syntax(command: &str, place: &Range<usize>) -> bool {
-    let start = command[..place.start].trim_end_matches(is_path_character).len();
-    let rest = command[place.end..].trim_start_matches(is_path_character);
+fn is_in_syntax(command: &str, range: &Range<usize>) -> bool {
+    let start = command[..range.start].trim_end_matches(is_path_character).len();
+    let rest = command[range.end..].trim_start_matches(is_path_character);
     let word = &command[start..command.len() - rest.len()];
 
     let extension = word.rsplit_once('.').map(|(_, extension)| extension);
@@ -210,8 +210,8 @@ pub fn masked(text: &str) -> Cow<'_, str> {
 
 /// Whether a match of a plain secret in growler's own text is probably a coincidence: it is shorter than `RARE_CHARS_MIN`, or
 /// is part of a path or a name.
-fn is_own_word(text: &str, place: &Range<usize>) -> bool {
-    place.len() < RARE_CHARS_MIN || is_in_name(text, place)
+fn is_own_word(text: &str, range: &Range<usize>) -> bool {
+    range.len() < RARE_CHARS_MIN || is_in_name(text, range)
 }
 
 /// Redacts the registered secrets in a user's command or URL. Short secrets stay. A plain one stays only within a file name, the
@@ -222,14 +222,14 @@ pub(crate) fn masked_command(text: &str) -> Cow<'_, str> {
 
 /// Redacts the registered long secrets, except the matches of plain ones that `is_coincidence` accepts.
 fn masked_unless(text: &str, is_coincidence: fn(&str, &Range<usize>) -> bool) -> Cow<'_, str> {
-    let mut places = Vec::new();
+    let mut ranges = Vec::new();
     for pattern in &REGISTERED.read().long {
         let is_plain = is_plain_word(&pattern.secret) || is_plain_number(&pattern.secret);
-        places.extend(
-            pattern.find(text).into_iter().filter(|place| !(is_plain && is_coincidence(text, place))),
+        ranges.extend(
+            pattern.find(text).into_iter().filter(|range| !(is_plain && is_coincidence(text, range))),
         );
     }
-    replaced(text, places)
+    replaced(text, ranges)
 }
 
 /// Like [`masked`], for a field that growler reads back. A field that is one plain word stays unchanged, because it is a name

@@ -36,11 +36,11 @@ impl Pattern {
 
     /// The byte ranges of the secret's occurrences, including fragments that an ellipsis cuts off. They may overlap.
     pub(super) fn find(&self, text: &str) -> Vec<Range<usize>> {
-        let mut places = self.find_from_beginning(text);
+        let mut ranges = self.find_from_beginning(text);
         for start in starts_after_ellipses(text) {
-            places.extend(self.find_tails(text, start));
+            ranges.extend(self.find_tails(text, start));
         }
-        places
+        ranges
     }
 
     fn find_from_beginning(&self, text: &str) -> Vec<Range<usize>> {

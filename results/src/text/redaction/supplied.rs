@@ -16,8 +16,8 @@ const NESTED_QUOTES: [&str; 4] = [r#"\""#, r#"\\\""#, r"'\''", r#"'"'"'"#];
 
 pub(crate) fn is_secret_name(name: &str) -> bool {
     let name = name.to_ascii_lowercase();
-    let is_place = ["pwd", "oldpwd"].contains(&name.as_str()) || name.ends_with("file");
-    !is_place && NAMES.iter().any(|part| name.contains(part))
+    let is_path = ["pwd", "oldpwd"].contains(&name.as_str()) || name.ends_with("file");
+    !is_path && NAMES.iter().any(|part| name.contains(part))
 }
 
 /// Whether an option only counts tokens or the like, as `--max-tokens 100` does.
@@ -52,10 +52,10 @@ pub(crate) fn named_values(text: &str) -> Vec<Range<usize>> {
 
 /// If the given byte range of `text` is the name of a secret, returns the range of the value after it, without its outer quotes.
 /// `None` also if the value is missing, a reference such as `$TOKEN`, or a numeric limit.
-fn value_after(text: &str, place: Range<usize>) -> Option<Range<usize>> {
-    let before = &text[..place.start];
-    let rest = &text[place.end..];
-    let name = &text[place];
+fn value_after(text: &str, name_range: Range<usize>) -> Option<Range<usize>> {
+    let before = &text[..name_range.start];
+    let rest = &text[name_range.end..];
+    let name = &text[name_range];
     if !is_secret_name(name) {
         return None;
     }
