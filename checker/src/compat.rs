@@ -22,7 +22,7 @@ pub mod order {
 }
 
 impl Operation<'_> {
-    /// Whether the system served it, even if its condition failed.
+    /// Whether the system under test served the operation, even if its condition failed.
     #[deprecated(note = "use `is_served`")]
     #[must_use]
     pub fn served(&self) -> bool {
@@ -40,7 +40,7 @@ impl Elements {
 }
 
 impl Provenance {
-    /// The check for objects of this model; none if the model is not supported.
+    /// Creates the provenance check for the data model named `model`. None if that model has no such check.
     #[must_use]
     pub fn of(model: &str) -> Option<Self> {
         descriptor_of(model).provenance.map(Self::new)
@@ -48,7 +48,8 @@ impl Provenance {
 }
 
 impl Begun {
-    /// Maps findings back to the original history: restores its indexes and values, and drops the initial operations.
+    /// Maps `findings` in the rewritten history, which begins with synthetic operations that set up the initial state, back to
+    /// the original history: restores its indexes and values, and drops the synthetic operations.
     ///
     /// This edits finished sentences, so it may alter a value that looks like part of one. Prefer
     /// [`Options::initial`](crate::Options::initial).

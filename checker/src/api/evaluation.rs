@@ -30,7 +30,7 @@ impl From<Invalid> for Obstacle {
     }
 }
 
-/// The value of an operand, or none if the item lacks it.
+/// Evaluates an operand against `item`. `Ok(None)` if it is a path that the item lacks, or the `size` of a number or Boolean.
 fn value<'a>(operand: &Operand, item: &'a Item) -> Result<Option<Cow<'a, AttributeValue>>, Obstacle> {
     let both =
         |pair: &[Operand; 2]| Ok::<_, Obstacle>((required(&pair[0], item)?, required(&pair[1], item)?));
@@ -79,7 +79,7 @@ fn sum(left: &AttributeValue, right: &AttributeValue, subtracts: bool) -> Result
     Ok(N(left.plus(if subtracts { right.negated() } else { right }).ok_or(Invalid::Overflow)?.to_smolstr()))
 }
 
-/// Whether a condition holds. None if that is unspecified.
+/// Whether `condition`, written in `syntax`, holds for `item`. None if the result of any part of it is unspecified.
 pub(super) fn holds(condition: &Condition, item: &Item, syntax: Syntax) -> Option<bool> {
     let parts = || condition.parts().iter().map(|part| holds(part, item, syntax)).collect::<Option<Vec<_>>>();
     match condition {
@@ -131,7 +131,8 @@ pub(super) fn holds(condition: &Condition, item: &Item, syntax: Syntax) -> Optio
     })
 }
 
-/// Like `holds`, for the legacy `Expected`, where `NOT_CONTAINS` is false for a missing attribute.
+/// Whether a condition of the legacy `Expected` parameter holds for `item`. None if that is unspecified. Unlike in other
+/// conditions, a negation (`NOT_CONTAINS`) is false for a missing attribute.
 pub(super) fn holds_as_expected(condition: &Condition, item: &Item) -> Option<bool> {
     let parts: Vec<bool> =
         condition.parts().iter().map(|part| holds_as_expected(part, item)).collect::<Option<_>>()?;
@@ -191,7 +192,8 @@ fn is_comparable(condition: &Condition, item: &Item) -> bool {
     }
 }
 
-/// The item after an update. Every operand and list index refers to the item before it.
+/// Applies `actions` to a copy of `old` and returns it. Every operand and list index refers to `old`. Fails if the update is
+/// invalid for this item, or if its result is unspecified.
 pub(super) fn update(actions: &[Action], old: &Item, syntax: Syntax) -> Result<Item, Obstacle> {
     if syntax == Syntax::Partiql && interact(actions, old) {
         return Err(Obstacle::Unspecified);
@@ -218,14 +220,15 @@ pub(super) fn update(actions: &[Action], old: &Item, syntax: Syntax) -> Result<I
     Ok(new)
 }
 
-/// Whether the result would differ if the actions ran one after the other. No source rules that out for PartiQL.
+/// Whether one of the actions may affect another, so that running them in sequence could give a different result than
+/// evaluating all against `old`. No source says which of the two PartiQL does.
 fn interact(actions: &[Action], old: &Item) -> bool {
     actions
         .iter()
         .any(|one| actions.iter().any(|other| !std::ptr::eq(one, other) && depends(one, other, old)))
 }
 
-/// Whether `other` may change what `one` reads, or the place that it writes.
+/// Whether `other` may change what `one` reads, or the attribute or list element that `one` writes.
 fn depends(one: &Action, other: &Action, old: &Item) -> bool {
     let name = other.path().attribute();
     let keeps_indexes = matches!(other, Action::Set(path, _) if path.resolve(old).is_some());
@@ -306,7 +309,7 @@ fn assign_inside(parent: &mut AttributeValue, segments: &[Segment], value: Optio
     }
 }
 
-/// The parts of an item at these paths, or all of it if there are none. List elements keep their order, and close up.
+/// The parts of an item at these paths, or all of it if there are none. Selected list elements keep their order, without gaps.
 pub(super) fn project<'a>(item: &Item, paths: impl IntoIterator<Item = &'a Path>) -> Item {
     let paths: Vec<&[Segment]> = paths.into_iter().map(|path| &path.0[..]).collect();
     if paths.is_empty() { item.clone() } else { project_members(item, &paths) }

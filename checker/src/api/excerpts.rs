@@ -18,7 +18,8 @@ pub struct Excerpts {
 }
 
 impl Excerpts {
-    /// Cuts both sides of a difference. `notation` formats a whole result as text.
+    /// Formats the expected and actual results of `difference` with `notation`, and cuts long ones to an excerpt around the
+    /// first character that differs. An expected page size gets the prefix "at most".
     #[must_use]
     pub fn of(difference: &Difference, notation: fn(&Value) -> String) -> Self {
         let actual = notation(&difference.actual);
@@ -50,7 +51,7 @@ fn common_length(one: &str, other: &[char]) -> usize {
     one.chars().zip(other).take_while(|(a, b)| a == *b).count()
 }
 
-/// A request or a result without its first `skipped` characters, and clipped.
+/// At most `CHARS_MAX` characters of `text`, starting after the first `skipped`. An ellipsis marks each end that was cut.
 pub(crate) fn excerpt(text: &str, skipped: usize) -> String {
     let mut rest = text.chars().skip(skipped);
     let before = if skipped > 0 { "…" } else { "" };

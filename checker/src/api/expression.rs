@@ -22,7 +22,7 @@ impl Path {
         Self(vec![Segment::Name(name.into())])
     }
 
-    /// The top-level attribute in which it starts.
+    /// The name of the top-level attribute at which the path starts. Empty if the path does not start with a name.
     #[must_use]
     pub fn attribute(&self) -> &str {
         if let Some(Segment::Name(name)) = self.0.first() { name } else { "" }
@@ -78,7 +78,7 @@ impl Operand {
         if let Self::Value(value) = self { Some(value) } else { None }
     }
 
-    /// The path that it reads directly.
+    /// The path of a `Path`, `Size` or `IfNotExists` operand. Paths in nested operands do not count.
     #[must_use]
     pub fn path(&self) -> Option<&Path> {
         match self {
@@ -119,13 +119,13 @@ pub enum Condition {
 }
 
 impl Condition {
-    /// `name = value`.
+    /// Builds the condition `name = value` on a top-level attribute.
     #[must_use]
     pub fn equals(name: &Text, value: AttributeValue) -> Self {
         Self::Compare(Operand::Path(Path::of(name.clone())), Comparator::Eq, Operand::Value(value))
     }
 
-    /// The conditions that it combines.
+    /// The direct subconditions of a `NOT`, `AND` or `OR`. Empty for any other condition.
     #[must_use]
     pub fn parts(&self) -> &[Self] {
         match self {
@@ -149,7 +149,8 @@ impl Condition {
         }
     }
 
-    /// Its own operands, without those of its parts.
+    /// The operands of a comparison, `BETWEEN` or `IN`, or the second argument of `begins_with` or `contains`. Empty for any
+    /// other condition: subconditions are not searched.
     #[must_use]
     pub fn operands(&self) -> Vec<&Operand> {
         match self {
@@ -161,7 +162,7 @@ impl Condition {
         }
     }
 
-    /// Whether it reads a path that passes `test`.
+    /// Whether the condition, or a subcondition at any depth, reads a path that passes `test`.
     pub fn reads(&self, test: &impl Fn(&Path) -> bool) -> bool {
         self.subject().into_iter().chain(self.operands().into_iter().filter_map(Operand::path)).any(test)
             || self.parts().iter().any(|part| part.reads(test))

@@ -13,7 +13,7 @@ use super::request::{
 };
 use super::value::{AttributeValue, Item};
 
-/// The digits that a double always keeps.
+/// The number of significant decimal digits that a double always preserves.
 const DOUBLE_DIGITS: u32 = 15;
 
 macro_rules! features {
@@ -137,8 +137,8 @@ impl Features {
         Self(self.0 & Self::OPERATIONS)
     }
 
-    /// Names the request with these features in a message about its rejection. A poll consists of several requests and
-    /// the history does not say which was rejected, so all are named.
+    /// Describes a rejected request by these features, for example `UpdateItem with REMOVE`. For a poll, the text names
+    /// DescribeStream and GetShardIterator too, because the history does not say which of its requests was rejected.
     pub(crate) fn rejected_request(self) -> String {
         let others = if self.has(Feature::GetRecords) { "DescribeStream, GetShardIterator or " } else { "" };
         format!("{others}{self}")

@@ -37,7 +37,7 @@ fn value_bytes(value: &AttributeValue, number_bytes: usize) -> usize {
     }
 }
 
-/// A lower bound on the size of an item.
+/// A lower bound on the size of an item, in bytes.
 pub(super) fn bytes_min(item: &Item) -> usize {
     item_bytes(item, NUMBER_BYTES_MIN)
 }
@@ -67,7 +67,8 @@ pub(super) fn is_too_deep(value: &AttributeValue) -> bool {
     levels(value) > LEVELS_MAX
 }
 
-/// The most items of these sizes that one page can evaluate, including the one that crosses the limit. None if all fit.
+/// The most items that one page of a Query or Scan can evaluate, given the items' `sizes` in bytes. It takes the smallest
+/// first, and counts the item that crosses the 1 MB limit. None if all fit.
 pub(super) fn page_capacity(sizes: &[usize]) -> Option<usize> {
     let mut total = 0;
 

@@ -17,7 +17,7 @@ use super::request::Request;
 use super::validation::Invalid;
 use crate::anomaly::dynamodb as names;
 
-/// Stands in for the error type in the outcome of a request that succeeded.
+/// The outcome of a request that succeeded. The outcome of one that failed is its error type.
 pub(super) const SUCCESS: &str = "success";
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -68,7 +68,8 @@ impl Kind {
         }
     }
 
-    /// Whether data is wrong. Otherwise the server differs only in what is valid, or in the shape of a response.
+    /// Whether this kind is an anomaly, not a warning. The warnings are: an invalid request accepted, a valid one rejected, a
+    /// wrong error type and a wrong response shape.
     #[must_use]
     pub fn is_violation(self) -> bool {
         !is_warning_name(self.name())
@@ -85,11 +86,12 @@ pub(super) fn is_warning_name(name: &str) -> bool {
     )
 }
 
-/// A part of a response. Items are canonical, and an empty one counts as none except in `EmptyMaps`.
+/// The part or property of a response in which it differs from the model. Items are compared in canonical form, and an empty
+/// item counts as absent except in `EmptyMaps`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Aspect {
-    /// `"success"`, or the error's type. That of a member is named like the error of a single request.
+    /// `"success"`, or the error's type. The error of a batch or transaction member is named like that of a single request.
     Outcome,
     /// The item that was read, or that came with a failed condition. Null if there is none.
     Item,
@@ -133,7 +135,7 @@ pub struct Difference {
     /// The member of a batch or transaction that it is about, from 0.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub member: Option<usize>,
-    /// Each of these would be right.
+    /// The values that the model allows.
     pub expected: Vec<Value>,
     pub actual: Value,
 }
@@ -148,7 +150,7 @@ impl Difference {
         Self { aspect, member: None, expected, actual: json(actual) }
     }
 
-    /// The difference, unless the two are equal.
+    /// A difference in `aspect` with `expected` as the only allowed value. None if `actual` equals it.
     pub(super) fn between<T: Serialize + PartialEq>(
         aspect: Aspect,
         expected: &T,
@@ -183,8 +185,9 @@ pub struct Mismatch {
 }
 
 impl Mismatch {
-    /// Whether this mismatch reproduces one of the kind `original`, in a trial that began with operation `start`. A
-    /// wrongly stored item reproduces any violation, since it can show in several ways.
+    /// Whether this mismatch reproduces one of the kind `original`, in a trial that began at history index `start`. The kinds
+    /// must be equal, except that `WrongItem` and `RejectedRequestApplied` reproduce any kind that is not a mere warning.
+    /// False if the mismatch is blamed on a write before `start`.
     #[must_use]
     pub fn reproduces(&self, original: Kind, start: u64) -> bool {
         let is_stored = matches!(self.kind, Kind::WrongItem | Kind::RejectedRequestApplied);

@@ -5,7 +5,7 @@ use std::fmt;
 
 const DIGITS_MAX: u32 = 38;
 
-/// The powers of ten of the first digit that DynamoDB accepts.
+/// The range of exponents that DynamoDB accepts, for a number in scientific notation (`d.ddd × 10^exponent`).
 const MAGNITUDES: std::ops::RangeInclusive<i64> = -130..=125;
 
 /// `digits × 10^exponent`, without trailing zeros in `digits`. Equal numbers have equal fields.
@@ -112,7 +112,7 @@ impl PartialOrd for Number {
     }
 }
 
-/// Without an exponent, as DynamoDB returns it.
+/// Formats the number as a plain decimal without an exponent, as DynamoDB returns it.
 impl fmt::Display for Number {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let places = usize::try_from(self.exponent.unsigned_abs()).map_err(|_| fmt::Error)?;

@@ -16,8 +16,8 @@ use super::value::{Item, Text, canonical, sorted};
 
 type Tables = BTreeMap<Text, Table>;
 
-/// The results that a read of one key may return, where an inner `None` is no item. None if the model does not know the
-/// item.
+/// The results that `get` may return: each possible version of its item, reduced to `projection`. An inner `None` is an absent
+/// item or an empty projection. None if the model does not know the item.
 fn allowed(tables: &Tables, get: &Get, projection: &[Path]) -> Option<Vec<Option<Item>>> {
     let versions = tables.get(&get.table)?.content(&canonical(&get.key)).versions()?;
     let projected = versions.iter().map(|item| item.as_ref().map(|item| project(item, projection)));
@@ -30,7 +30,8 @@ fn check_item(tables: &Tables, get: &Get, actual: Option<&Item>) -> Option<Diffe
     (!allowed.contains(&actual)).then(|| Difference::new(Aspect::Item, allowed, actual))
 }
 
-/// Checks a successful response to a valid request. Members with an error are skipped.
+/// Compares a successful response to a valid read with the model's `tables`, and returns the first difference. Members with an
+/// error, unprocessed keys and items that the model does not know are skipped.
 pub(super) fn check(tables: &Tables, request: &Request, response: &Response) -> Option<Difference> {
     let gets = request.gets();
     match (&request.call, &response.responses) {
@@ -93,7 +94,7 @@ fn check_table(tables: &Tables, request: &Request, response: &Response, table: &
 
 /// Checks the number of empty maps in a response whose data is right. An absent item must not be returned as an empty
 /// map. GetItem must return an empty map for an item that has none of the projected attributes; no source settles that
-/// for the other reads.
+/// for the other reads, which are then not checked. None if the number is right, or if the model is unsure of an item.
 pub(super) fn check_shape(tables: &Tables, request: &Request, response: &Response) -> Option<Difference> {
     let mut expected = 0;
 

@@ -75,7 +75,7 @@ pub enum Projection {
 pub enum ViewType { KeysOnly, NewImage, OldImage, NewAndOldImages }
 
 impl KeySchema {
-    /// Keys of one attribute each.
+    /// Creates a key schema whose partition key and optional sort key have one attribute each.
     #[must_use]
     pub fn new(partition: Attribute, sort: Option<Attribute>) -> Self {
         Self { partition, sort, partition_rest: Vec::new(), sort_rest: Vec::new() }
@@ -130,7 +130,8 @@ impl Schema {
             }
     }
 
-    /// An item's entry in an index. It has none if it lacks a key of the index.
+    /// The entry of `item` in `index`: the attributes that the index projects. None if the item lacks a key attribute of the
+    /// index.
     pub(super) fn entry(&self, index: &Index, item: &Item) -> Option<Item> {
         let projected = item.iter().filter(|(name, _)| self.projects(index, name));
         let is_indexed = index.key.attributes().all(|key| item.contains_key(&key.name));
@@ -138,7 +139,7 @@ impl Schema {
     }
 }
 
-/// The value of an invocation.
+/// The value of an invocation in the history: the request, and why it was sent.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Recorded {
     pub request: Arc<Request>,
@@ -218,7 +219,7 @@ pub struct Write {
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Change {
-    /// The attributes beside the key. In PartiQL this is INSERT, which fails if the item exists.
+    /// Puts an item with these non-key attributes. In PartiQL this is INSERT, which fails if the item exists.
     Put(Item),
     /// In PartiQL it fails if the item does not exist.
     Update(Vec<Action>),
@@ -232,7 +233,7 @@ pub enum Change {
 #[rustfmt::skip]
 pub enum ReturnValues { None, AllOld, AllNew, UpdatedOld, UpdatedNew }
 
-/// A mistake in the text of a write's condition, which a syntax tree cannot hold. Each makes the request invalid.
+/// A deliberate mistake in the text of a write's condition, which a syntax tree cannot hold. Each makes the request invalid.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 #[rustfmt::skip]
@@ -289,7 +290,7 @@ pub struct Search {
 #[rustfmt::skip]
 pub enum Select { AllAttributes, AllProjectedAttributes, SpecificAttributes, Count }
 
-/// A read of the new records in all shards of a table's stream. The first starts at `TRIM_HORIZON`.
+/// A read of the new records in all shards of a table's stream. A table's first poll starts at `TRIM_HORIZON`.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Poll {
@@ -306,7 +307,8 @@ pub struct Poll {
 #[rustfmt::skip]
 pub enum IteratorType { TrimHorizon, Latest, AtSequenceNumber, AfterSequenceNumber }
 
-/// Marks the last read of an index or stream that has not caught up.
+/// The time limit that expired while the client waited for a global index or a stream to catch up. It is set on the last read
+/// of that wait.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Deadline {
@@ -330,7 +332,7 @@ impl Write {
         Self { table, key, change, condition: None, returns: None, returns_on_failure: false, flaw: None }
     }
 
-    /// A put of this item.
+    /// An unconditional put of `item`, which includes its key attributes, into the table of `schema`.
     #[must_use]
     pub fn put(schema: &Schema, item: &Item) -> Self {
         let (key, attributes) = item.clone().into_iter().partition(|(name, _)| schema.key.has(name));
@@ -399,7 +401,7 @@ impl Request {
         }
     }
 
-    /// The tables that it names, perhaps repeatedly.
+    /// The names of the tables that the request addresses, possibly with duplicates.
     pub fn tables(&self) -> impl Iterator<Item = &Text> {
         let own = match &self.call {
             Call::CreateTable(Schema { name: table, .. })
@@ -420,7 +422,8 @@ impl Request {
         }
     }
 
-    /// Whether it is a GetItem or Scan without options, which shows the stored items as they are.
+    /// Whether the request is a GetItem or Scan without options, which shows the stored items as they are. False for PartiQL, for
+    /// a request with a deliberate mistake, and for one that uses a table ARN or asks for consumed capacity.
     #[must_use]
     pub fn is_plain_read(&self) -> bool {
         self.syntax != Syntax::Partiql

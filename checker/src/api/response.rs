@@ -46,7 +46,7 @@ pub struct Response {
     /// The distinct contents of a global index, from the unpaged Scans before and after `reads`.
     pub(super) snapshots: Vec<Vec<Item>>,
     pub(super) records: Vec<Delivery>,
-    /// The poll failed after these records.
+    /// Whether the read of the stream failed after `records`.
     pub(super) unfinished: bool,
 }
 
@@ -94,7 +94,8 @@ pub(super) struct Reason {
 }
 
 impl Reason {
-    /// The error that a single request would have had. None if the code is `None`, or about load or the server.
+    /// The error type that the member would have had as a single request: a failed condition, a duplicate item, a validation
+    /// error or a missing table. None for any other code.
     pub(super) fn error(&self) -> Option<&'static str> {
         match self.code.as_deref()?.trim_end_matches("Exception") {
             "ConditionalCheckFailed" => Some(CONDITION_FAILED),
@@ -105,7 +106,8 @@ impl Reason {
         }
     }
 
-    /// Whether the member failed, but for no reason that the model knows.
+    /// Whether the member failed with a code other than a failed condition, a duplicate item, a validation error or a missing
+    /// table. Transient codes count too.
     pub(super) fn is_unexplained(&self) -> bool {
         self.error().is_none() && self.code.as_deref().is_some_and(|code| code != "None")
     }
@@ -170,7 +172,7 @@ pub(super) struct Page {
     pub(super) scanned_count: Option<usize>,
 }
 
-/// A stream record, and where it came from.
+/// A stream record that the client received, with its shard and the type of iterator that fetched it.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash, Deserialize)]
 #[serde(default, rename_all = "PascalCase")]
 pub(super) struct Delivery {
@@ -178,7 +180,7 @@ pub(super) struct Delivery {
     /// The type of its iterator, if it is the first record since GetShardIterator.
     pub(super) iterator: Option<IteratorType>,
     pub(super) event_name: Text,
-    /// Only a probe records it.
+    /// The record's `eventID`. Only a stream probe records it; an ordinary read of the stream leaves it empty.
     pub(super) event_id: Text,
     pub(super) sequence_number: Text,
     pub(super) keys: Item,

@@ -1,6 +1,7 @@
 //! Why the workload `api` sent a request, as a history records it (`checker/RULES.md#histories`).
 //!
-//! A *case* is a short sequence of requests, its *steps*. The *sweep* is the fixed list of cases; random cases follow it.
+//! A *case* is a short sequence of requests, its *steps*. The *sweep* is the fixed list of cases; random cases follow it. A
+//! *poll* reads the new records of a table's stream.
 
 use std::ops::Not;
 use std::sync::Arc;
@@ -9,10 +10,10 @@ use serde::{Deserialize, Serialize};
 
 use super::value::Text;
 
-/// The start of the id of each random case.
+/// The id prefix of random cases.
 pub const RANDOM: &str = "random/";
 
-/// The start of the id of each case of the sweep that was originally drawn at random.
+/// The id prefix of the sweep's cases that were originally drawn at random.
 pub const GENERATED: &str = "generated/";
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -44,7 +45,7 @@ pub struct Manifest {
     pub unsupported: Vec<Text>,
 }
 
-/// One execution of a case, or of a simpler form of it. It has its tables to itself while it sends.
+/// One execution of a case, or of a simpler form of it. No other attempt uses its tables while it sends requests.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Attempt {
@@ -63,7 +64,8 @@ pub struct Attempt {
     /// not leave the result undecided.
     #[serde(skip_serializing_if = "Not::not")]
     pub expects_loss: bool,
-    /// If its last step finds the stream behind, it gives up its table. Later polls of that table then decide the step.
+    /// Whether the attempt releases its table if its last step finds the stream lagging. Later polls of that table then decide
+    /// the step.
     #[serde(skip_serializing_if = "Not::not")]
     pub shares_stream: bool,
 }

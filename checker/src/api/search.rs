@@ -27,7 +27,7 @@ use crate::collections::index_sort::IndexSort;
 /// with probability q. Then n rounds show the pattern by chance with probability (q (1 − q))^n ≤ 4^−n.
 pub const CONFIRMATIONS: u32 = 12;
 
-/// What a read must return.
+/// What the model expects of a Query or Scan: the items that it must return, those that it may return, and its counts.
 #[derive(Default)]
 pub(super) struct Expectation {
     /// The items that match, each with its sort key.
@@ -36,7 +36,7 @@ pub(super) struct Expectation {
     optional: Vec<Item>,
     /// The keys of items whose content the model does not know.
     unknown: Vec<Item>,
-    /// The sizes of the items in the key range, if that is certain.
+    /// A lower bound on the size in bytes of each item in the key range. Exact in length only if `is_inexact` is false.
     scanned: Vec<usize>,
     /// Whether the key condition leaves room for more items after any that was read.
     is_open_ended: bool,
@@ -109,7 +109,8 @@ impl<'a> Reader<'a> {
         }
     }
 
-    /// Allows any content for the item with this key, unless the key puts it outside the read's range.
+    /// Allows the read to return the item with this key up to twice, with any content, and marks the expectation as inexact. Does
+    /// nothing if the read is of the table itself and the key is valid and outside its range.
     fn add_unknown(&mut self, key: &Item) {
         if self.index.is_some() || !self.table.is_valid_key(key) || self.is_in_range(key) {
             // It may move between two pages, and be read twice.
@@ -120,7 +121,7 @@ impl<'a> Reader<'a> {
 }
 
 impl Expectation {
-    /// For a strongly consistent read of the table or a local index.
+    /// Computes what a strongly consistent `search` of the table or of a local index must return, from the model's `table`.
     pub(super) fn of_table(table: &Table, search: &Search, syntax: Syntax) -> Self {
         let mut reader = Reader::new(table, search, syntax);
         for (key, cell) in &table.cells {
@@ -132,7 +133,8 @@ impl Expectation {
         reader.expectation
     }
 
-    /// For a read of a global index with these entries.
+    /// Computes what `search` must return from a global index that holds `entries`. An entry whose item is uncertain in the
+    /// model's `table` is optional.
     pub(super) fn of_entries(table: &Table, search: &Search, syntax: Syntax, entries: &[Item]) -> Self {
         let mut reader = Reader::new(table, search, syntax);
         for entry in entries {
@@ -173,7 +175,8 @@ impl Expectation {
             .or_else(|| Difference::between(Aspect::RepeatedPage, &false, &read.repeats))
     }
 
-    /// Checks the empty items and the ends of the pages, in a read whose data is right.
+    /// Checks a read whose data is right for a page over 1 MB and, except in PartiQL, for a wrong number of empty items and a
+    /// full last page without a cursor. Returns the first difference. Skips an unfinished read or an inexact expectation.
     pub(super) fn check_shape(&self, search: &Search, syntax: Syntax, read: &Read) -> Option<Difference> {
         if self.is_inexact || read.unfinished {
             return None;
@@ -195,8 +198,9 @@ impl Expectation {
         Difference::between(Aspect::EmptyMaps, &expected, &actual).or_else(|| self.check_cursor(search, read))
     }
 
-    /// Reports a last page that is full. DynamoDB does not look beyond `Limit`, so it returns a cursor with a full
-    /// page.
+    /// Returns a difference if the last page evaluated `Limit` items: DynamoDB does not look beyond `Limit`, so it returns a
+    /// cursor with a full page. Checks only sequential Scans, and Queries with just a partition key condition on a key with a
+    /// sort key.
     fn check_cursor(&self, search: &Search, read: &Read) -> Option<Difference> {
         let is_full = read.pages.last()?.scanned_count? == search.limit? as usize;
 

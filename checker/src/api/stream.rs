@@ -84,7 +84,7 @@ impl ItemLog {
         reachable
     }
 
-    /// The first record that must still arrive.
+    /// The first non-optional record after the furthest position that the stream may have reached, with the write that caused it.
     fn owed(&self) -> Option<&(ExpectedRecord, Option<Arc<Origin>>)> {
         self.pending.iter().skip(self.ahead.last().copied().unwrap_or(0)).find(|(one, _)| !one.is_optional)
     }
@@ -114,12 +114,12 @@ impl ItemLog {
     }
 }
 
-/// A wrong record, and the write that it is about.
+/// A stream record that is wrong, out of order or missing, with its item's key and the write that it belongs to.
 pub(super) struct WrongRecord {
     pub(super) difference: Difference,
     pub(super) origin: Option<Arc<Origin>>,
     pub(super) key: Item,
-    /// The iterator that started in the wrong place, if that is the defect.
+    /// The type of the iterator that started at the wrong position, if that is the defect.
     pub(super) iterator: Option<IteratorType>,
 }
 
@@ -163,15 +163,16 @@ impl Stream {
         self.items.values().flat_map(|log| &log.pending).map(|(expected, _)| expected)
     }
 
-    /// A record that must still arrive, as the difference to report if it never does.
+    /// The next non-optional pending record of the first item, in key order, that has one, in the form to report if it never
+    /// arrives. None if no record has to arrive.
     pub(super) fn owed(&self) -> Option<WrongRecord> {
         let (key, (expected, origin)) = self.items.iter().find_map(|(key, log)| Some((key, log.owed()?)))?;
         let difference = Difference::new(Aspect::Record, [&expected.record], ());
         Some(WrongRecord { difference, origin: origin.clone(), key: key.clone(), iterator: None })
     }
 
-    /// Consumes a poll's records, ignoring the content of those whose key is not `tracked`. If some are wrong, returns
-    /// the one that concerns the latest write, and makes all pending records optional.
+    /// Consumes a poll's records, ignoring the content of those whose key is not `tracked`. If some are wrong, makes all
+    /// pending records optional, and returns the one that concerns the latest write among each item's first wrong record.
     pub(super) fn deliver(
         &mut self,
         records: &[Delivery],
@@ -192,7 +193,7 @@ impl Stream {
         let (record, sequence) = (Record::of(delivery), &delivery.sequence_number);
         let key = record.keys.clone();
         let mut skipped = None;
-        // An iterator can start in the wrong place only after a record that was read before.
+        // An iterator can start at the wrong position only after a record that was read before.
         let mut iterator = None;
         if let Some(last) = self.checkpoints.get_mut(&delivery.shard) {
             iterator = delivery.iterator.or(last.iterator);

@@ -18,7 +18,8 @@ pub struct Support {
 }
 
 impl Support {
-    /// Whether an error's name in a history is the server's own answer, and not about load or the network.
+    /// Whether the error `name` in a history denotes an error response from the server (an exception name, `http-…` or
+    /// `garbled-answer`) that is not transient. False for throttling, conflicts, HTTP 429 and 503, and network errors.
     #[must_use]
     pub fn is_server_error(name: &str) -> bool {
         const PASSING: [&str; 6] = ["Throttl", "Exceeded", "Conflict", "InProgress", "503", "429"];
@@ -44,7 +45,7 @@ impl Support {
     }
 
     /// The operations that always failed, and the features that always failed in an operation that otherwise works.
-    /// Each comes with its number of failures.
+    /// Each comes as the set of the operation and the feature, with its number of failures, which is at least `FAILURES`.
     pub fn failing(&self) -> impl Iterator<Item = (Features, u64)> {
         let works = |operation: Feature| self.counts[&(operation, operation)][0] > 0;
         let failing = self.counts.iter().filter(move |((operation, feature), [served, failed])| {

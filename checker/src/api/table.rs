@@ -27,7 +27,8 @@ pub(super) enum Content {
 }
 
 impl Content {
-    /// The versions that the item may have. None if the item is unknown.
+    /// The states that the item may be in: one if it is certain, or those before and after an indeterminate write. None if the
+    /// item is unknown.
     pub(super) fn versions(&self) -> Option<&[Version]> {
         match self {
             Self::Certain(version) => Some(std::slice::from_ref(version)),
@@ -127,7 +128,7 @@ impl Table {
         self.cells.values().filter_map(|cell| cell.content.certain()?)
     }
 
-    /// The records that the stream has not delivered, in order for each item.
+    /// The expected records that the table's stream has not delivered yet, including optional ones, in order for each item.
     pub fn pending_records(&self) -> impl Iterator<Item = &ExpectedRecord> {
         self.stream.pending()
     }
@@ -146,7 +147,8 @@ impl Table {
     }
 
     /// Records a write, and the stream record that it must produce. `after` is `None` if the result is unknown, and
-    /// `Some(None)` if the item ends up absent. `is_certain` is false for an indeterminate write.
+    /// `Some(None)` if the item ends up absent. `origin` is the request that wrote. `is_certain` is false for an indeterminate
+    /// write, after which the item may be in its old or its new state, and any further write makes it unknown.
     pub(super) fn write(
         &mut self,
         key: &Item,
@@ -206,7 +208,9 @@ impl Table {
         (cell.is_verified, cell.rejected) = (true, None);
     }
 
-    /// Takes the items of a complete Scan, by key, as the truth.
+    /// Resynchronises the model with `items`, the result of a complete plain Scan by canonical key. Where the model disagreed or
+    /// did not know an item, it takes the Scan's, and stops requiring that item's pending stream records. Such an item becomes or
+    /// stays unknown if it is invalid or had an indeterminate write.
     pub(super) fn adopt(&mut self, mut items: BTreeMap<Item, Item>) {
         (self.is_stale, self.has_unknown_item) = (false, false);
         let keys: BTreeSet<Item> = self.cells.keys().chain(items.keys()).cloned().collect_tree();
@@ -240,7 +244,7 @@ impl Table {
         }
     }
 
-    /// Whether a global index may show this entry, now or while it lags.
+    /// Whether the global index `index` has had to hold `entry` at any time, so that it may show it while it lags.
     pub(super) fn ever_had(&self, index: &Index, entry: &Item) -> bool {
         self.entries.contains(&hash(index, entry))
     }

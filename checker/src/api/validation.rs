@@ -31,7 +31,7 @@ macro_rules! reasons {
         pub enum Invalid { $($reason),+ }
 
         impl Invalid {
-            /// What the request has, as a noun phrase.
+            /// Describes the invalid part of the request as a noun phrase, such as "an empty set".
             #[must_use]
             pub fn describe(self) -> &'static str {
                 match self { $(Self::$reason => $text),+ }
@@ -84,7 +84,7 @@ reasons! {
 }
 
 impl Invalid {
-    /// The type of DynamoDB's error.
+    /// The type of the error with which DynamoDB rejects such a request, such as `ValidationException`.
     #[must_use]
     pub fn error(self) -> &'static str {
         match self {
@@ -95,7 +95,7 @@ impl Invalid {
     }
 }
 
-/// What is known of a request before any item is read.
+/// The result of validating a request without reading any item: the reasons to reject it, and whether it is doubtful.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Validation {
     /// Every reason to reject the request. The server may return the error of any of them.
@@ -104,7 +104,7 @@ pub(super) struct Validation {
     pub(super) is_doubtful: bool,
 }
 
-/// Finds the schema of a table.
+/// A lookup of a table's schema by the table's name. It returns `None` if the table does not exist.
 pub(super) type Schemas<'a> = &'a dyn Fn(&str) -> Option<&'a Schema>;
 
 impl Validation {
@@ -131,12 +131,13 @@ impl Validation {
         all
     }
 
-    /// Validates only the top-level parameters of a request.
+    /// Validates only the top-level parameters of a request: it is invalid exactly if it carries a deliberate `mistake`.
     pub(super) fn of_parameters(request: &Request) -> Self {
         Self { invalid: Vec::from_iter(request.mistake.map(|_| Invalid::Parameter)), is_doubtful: false }
     }
 
-    /// Validates a stored item, which can be invalid if a lenient server accepted it.
+    /// Validates `item` like a put of it into a table with `schema`. A stored item can be invalid if a lenient server accepted
+    /// it.
     pub(super) fn of_item(item: &Item, schema: &Schema) -> Self {
         let mut all = Self::default();
         all.write(&Write::put(schema, item), Syntax::Expression, Some(schema));
@@ -444,7 +445,8 @@ fn is_ordering(condition: &Condition) -> bool {
     }
 }
 
-/// The projection that applies to one read of a request.
+/// The projection that applies to `get`, one read of `request`. It is the read's own, except in BatchGetItem, where the first
+/// read of each table sets it for all reads of that table.
 pub(super) fn projection_of<'a>(request: &'a Request, get: &'a Get) -> &'a [Path] {
     let is_shared = matches!(request.call, Call::BatchGet(_)) && request.syntax != Syntax::Partiql;
     &request.gets().iter().find(|first| is_shared && first.table == get.table).unwrap_or(get).projection

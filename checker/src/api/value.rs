@@ -122,7 +122,7 @@ impl AttributeValue {
         }
     }
 
-    /// The number of values that it consists of.
+    /// The number of values in this value: itself, plus those nested in lists and maps at any depth. A set counts as one.
     #[must_use]
     pub fn count(&self) -> usize {
         1 + match self {
@@ -152,7 +152,8 @@ impl AttributeValue {
         }
     }
 
-    /// Builds a set of type `kind`, skipping elements of other types.
+    /// Builds a set of type `kind` (a string set unless `kind` is `Ns` or `Bs`), skipping elements of other types. It neither
+    /// sorts nor removes duplicates.
     #[must_use]
     pub fn set_of(kind: Type, elements: impl IntoIterator<Item = Self>) -> Self {
         let mut set = match kind {

@@ -37,7 +37,8 @@ fn insert(body: &mut Body, name: &str, value: impl serde::Serialize) {
 }
 
 impl Request {
-    /// The body of its [operation](Self::operation). A poll consists of several operations, and has none.
+    /// The JSON body for the request's [operation](Self::operation), in its syntax and style, and with its deliberate mistake if
+    /// it has one. Null for a poll or a stream probe, which consist of several operations.
     #[must_use]
     pub fn body(&self) -> Value {
         let mut body = self.parameters();
@@ -75,8 +76,8 @@ impl Request {
         Some(format!("{:08x}-0000-4000-8000-{:012x}", hash >> 32, hash & 0xffff_ffff))
     }
 
-    /// Optional parameters with their default values. `ReturnConsumedCapacity` is left out, because the client sets it
-    /// to enforce a run's caps.
+    /// The names and default values of the request's optional parameters; none for PartiQL. `ReturnConsumedCapacity` is left out,
+    /// because the client sets it to enforce a run's caps.
     fn defaults(&self) -> Vec<(&'static str, Value)> {
         let mut defaults = Vec::new();
 
@@ -243,7 +244,7 @@ impl Request {
     }
 }
 
-/// `{name: value}`, without the copy that `json!` makes.
+/// Builds the JSON object `{name: value}`, without the copy that `json!` makes.
 fn object(name: &str, value: impl Into<Value>) -> Value {
     Value::Object(Body::from_iter([(name.to_owned(), value.into())]))
 }

@@ -1,6 +1,7 @@
 //! What one write does to one item in the reference model of DynamoDB, and which responses that allows.
 //!
-//! An *image* is the item before or after the write. An *outcome* is success or the type of an error.
+//! An *image* is the item before or after the write. An *outcome* is success or the type of an error. A result is
+//! *unspecified* if no *source*, that is, neither AWS's documentation nor a public test suite, says what it is.
 
 use super::evaluation::{Obstacle, holds, holds_as_expected, project, update};
 use super::expression::{Action, Path};
@@ -16,7 +17,7 @@ use crate::collections::collect_tree::CollectTree;
 /// unknown.
 const VALUES_MAX: usize = 1000;
 
-/// What a server said about one write.
+/// A server's response to one write: its error type, if any, and the item that it returned.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Reply<'a> {
     pub(super) error: Option<&'a str>,
@@ -34,7 +35,7 @@ impl<'a> Reply<'a> {
     }
 }
 
-/// What a correct server does with one write.
+/// The model's prediction for one write: whether it is valid, whether its condition holds, and the resulting item.
 #[derive(Debug)]
 pub(super) struct Prediction<'a> {
     write: &'a Write,
@@ -69,13 +70,14 @@ impl<'a> Prediction<'a> {
         if let Err(Obstacle::Invalid(reason)) = self.after { Some(reason) } else { None }
     }
 
-    /// The error of a false condition.
+    /// The error type for a false condition: `DuplicateItemException` for a PartiQL INSERT, else
+    /// `ConditionalCheckFailedException`.
     fn failure(&self) -> &'static str {
         let is_insert = self.syntax == Syntax::Partiql && matches!(self.write.change, Change::Put(_));
         if is_insert { DUPLICATE_ITEM } else { CONDITION_FAILED }
     }
 
-    /// The outcomes that are right, the most likely first.
+    /// The outcomes that a correct server may give this write, the most likely first.
     pub(super) fn outcomes(&self) -> Vec<&'static str> {
         if !self.validation.invalid.is_empty() {
             return self.validation.invalid.iter().map(|reason| reason.error()).collect();
@@ -134,8 +136,8 @@ impl<'a> Prediction<'a> {
         actual?.is_empty().then(|| (Kind::WrongResponseShape, Difference::new(Aspect::EmptyMaps, [0], 1)))
     }
 
-    /// The results that `UPDATED_OLD` or `UPDATED_NEW` may return for this old or new item. None if any result is
-    /// allowed.
+    /// The results that `UPDATED_OLD` or `UPDATED_NEW` may return for `actions`, given the old or new `image`. An inner `None`
+    /// means no attributes. None if any result is allowed.
     fn updated(&self, image: Option<&Item>, actions: &[Action]) -> Option<Vec<Option<Item>>> {
         let mut paths: Vec<&Path> = actions.iter().map(Action::path).collect();
         let mut allowed = vec![part_of(image, &paths)];
@@ -249,8 +251,9 @@ pub enum Transition {
     Invalid,
 }
 
-/// The effect of a Get or Write on a single item. `before` is `None` if the item's state is unknown, and `response` is
-/// `None` if there was no response.
+/// The effect of a Get or Write on a single item; any other request gives `Unchanged`. `before` is `None` if the item's state is
+/// unknown, and `Some(None)` if it is absent. `response` is `None` if there was no response. A GetItem without options of an
+/// unknown item gives `Changed`, with the item that it read.
 ///
 /// A write without a response is assumed to apply if it can. A rejection other than a failed condition says nothing
 /// about the item.

@@ -5,7 +5,8 @@
 //! For 12 in `[10, 11, 12, 14, 15]`, the guess is index 2 * 4 / 5 = 1. Indexes 1 and 2 are at most 12, while 4 and 3 are
 //! not, so the result is 3.
 
-/// Counts the items of an ascending list whose counter is at most `counter`. Logarithmic in the error of the guess.
+/// Counts the items of `list` whose counter is at most `counter`. `of` gives an item's counter, by which `list` must be sorted
+/// in ascending order. Logarithmic in the error of the guess.
 pub(crate) fn upto<T>(list: &[T], counter: u64, of: impl Fn(&T) -> u64) -> usize {
     let (Some(first), Some(last)) = (list.first().map(&of), list.last().map(&of)) else { return 0 };
     if counter >= last {

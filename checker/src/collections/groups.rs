@@ -27,7 +27,7 @@ impl<I: Id, T: Copy> Groups<I, T> {
         Self::of_pairs(count, pairs.iter().copied())
     }
 
-    /// Like [`Groups::new`], in two passes over an iterator.
+    /// Groups `(id, item)` pairs into `count` lists, keeping their order. Each id's index must be below `count`. Iterates twice.
     pub(crate) fn of_pairs(count: usize, pairs: impl Iterator<Item = (I, T)> + Clone) -> Self {
         let mut starts = vec![0; count + 1];
         for (id, _) in pairs.clone() {
@@ -75,7 +75,8 @@ impl<I: Id, T: Copy> Groups<I, T> {
 pub(crate) type Buckets = Groups<u32, usize>;
 
 impl Buckets {
-    /// Groups indexes by the value that `of` yields for each, which must be below `values`. Skips those without one.
+    /// Creates `values` groups, and puts each position in the sequence `of` into the group that the sequence has there. Skips
+    /// positions with `None`. Each group number must be below `values`.
     pub(crate) fn of_indexes(values: usize, of: impl Iterator<Item = Option<u32>> + Clone) -> Self {
         Self::of_pairs(values, of.enumerate().filter_map(|(at, value)| Some((value?, at))))
     }

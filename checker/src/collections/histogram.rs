@@ -13,7 +13,7 @@ pub struct Histogram {
     buckets: FxHashMap<u64, (u64, u64)>,
 }
 
-/// The values of a [`Histogram`] in order, each with the number of values up to it.
+/// The values of a [`Histogram`] in ascending order, each with its cumulative count. A bucket appears as its greatest value.
 #[derive(Debug, Clone, Default)]
 pub struct Ranks(Vec<(u64, u64)>);
 
@@ -81,12 +81,12 @@ impl Ranks {
         self.0.last().map_or(0, |&(_, count)| count)
     }
 
-    /// The value of this rank, from 1.
+    /// The `rank`-th smallest value, counted from 1. None if there are fewer values.
     pub(crate) fn at(&self, rank: u64) -> Option<u64> {
         self.0.get(self.0.partition_point(|&(_, count)| count < rank)).map(|&(value, _)| value)
     }
 
-    /// The nearest-rank percentile, with the rank in thousandths.
+    /// The nearest-rank percentile for `permille` thousandths: 500 gives the median. None if there are no values.
     #[must_use]
     pub fn percentile(&self, permille: u64) -> Option<u64> {
         self.at((self.count() * permille).div_ceil(1000).max(1))

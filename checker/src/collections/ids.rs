@@ -3,7 +3,7 @@
 //! Plain `u32` indexes are easy to mix up. So [`ids!`] declares a type for each kind, and an [`IdVec`] accepts only its own
 //! index type. An id takes four bytes, and so does an [`Option`] of it.
 //!
-//! This is the only place that converts lengths to ids and limits their number. It panics rather than let two ids collide.
+//! This is the only module that converts lengths to ids and limits their number. It panics rather than let two ids collide.
 
 use std::fmt::{self, Debug};
 use std::marker::PhantomData;
@@ -17,7 +17,7 @@ pub(crate) trait Id: Copy + Ord + Default {
     fn index(self) -> usize;
 }
 
-/// For symbols and the transaction graphs, which are numbered with plain integers.
+/// Lets a plain `u32` serve as an id, for symbols and the nodes of transaction graphs.
 impl Id for u32 {
     fn new(index: usize) -> Self {
         number(index).get() - 1
@@ -62,7 +62,8 @@ macro_rules! ids {
 }
 pub(crate) use ids;
 
-/// The representation of an index in an [`Id`]. `u32::MAX` is reserved, so a type may use it as a sentinel.
+/// Returns `index + 1`, which is how an [`Id`] stores an index. Panics unless that is below `u32::MAX`, which is reserved so
+/// that a type may use it as a sentinel.
 #[inline]
 pub(crate) fn number(index: usize) -> NonZeroU32 {
     let number = u32::try_from(index.wrapping_add(1)).ok().and_then(NonZeroU32::new);

@@ -30,7 +30,8 @@ fn sorted_indexes(length: usize, compare: &mut dyn FnMut(usize, usize) -> Orderi
     indexes
 }
 
-/// Brings the element at `sources[position]` to each position, one cycle of the permutation at a time.
+/// Permutes a list so that each position `i` gets the element that was at `sources[i]`. `swap` exchanges the list's elements at
+/// two positions.
 #[inline(never)]
 fn permute(mut sources: Vec<usize>, swap: &mut dyn FnMut(usize, usize)) {
     for start in 0..sources.len() {

@@ -24,7 +24,8 @@ pub(crate) fn in_parallel<T, R: Send>(
     results.into_inner().unwrap_or_else(PoisonError::into_inner).into_iter().flatten().collect()
 }
 
-/// Calls `step` on one thread per CPU, at most `most`, until it returns false. Not generic, so it is compiled only once.
+/// Runs one thread per CPU, but at most `most` including the current one, and waits for them. Each calls `step` until it returns
+/// false. Not generic, so it is compiled only once.
 fn until_done(most: usize, step: &(dyn Fn() -> bool + Sync)) {
     let threads = thread::available_parallelism().map_or(1, usize::from).min(most);
     thread::scope(|scope| {

@@ -14,7 +14,7 @@ pub(crate) struct Rows<I, T> {
 }
 
 impl<I: Id, T: Copy + Default> Rows<I, T> {
-    /// Creates empty lists. `pushes` names the target list of every future push, in any order.
+    /// Creates `lists` empty lists. `pushes` names the target list of every future push, in any order, which sets the capacities.
     pub(crate) fn new(lists: usize, pushes: impl Iterator<Item = I>) -> Self {
         let mut bounds = IdVec::from(vec![(0, 0); lists]);
         pushes.for_each(|list| bounds[list].1 += 1);
@@ -26,7 +26,7 @@ impl<I: Id, T: Copy + Default> Rows<I, T> {
         Self { bounds, items: vec![T::default(); length as usize] }
     }
 
-    /// Appends an item. `new` must have reserved space for it.
+    /// Appends `item` to `list`. Panics if that exceeds the capacity that `new` reserved for the list.
     pub(crate) fn push(&mut self, list: I, item: T) {
         let (_, end) = self.bounds[list];
         assert!(self.bounds.get(list.index() + 1).is_none_or(|next| end < next.0), "unannounced");

@@ -1,6 +1,6 @@
 //! Shortens a list that proves a violation, by removing runs of consecutive members, as in delta debugging.
 
-/// The runs that [`remove_runs`] tries for each length.
+/// Which runs of consecutive members [`remove_runs`] tries to remove for each run length, and in which order.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Runs {
     /// Every run, from the start of the list to its end.
@@ -12,7 +12,8 @@ pub(crate) enum Runs {
 }
 
 /// Tries to remove runs of a proof's members, halving the run length down to 1. A removal is kept if `is_proof` returns
-/// `Some(true)` for the rest. If `is_proof` returns `None` (undecided), this stops and returns false.
+/// `Some(true)` for the rest. If `is_proof` returns `None` (undecided), this stops and returns false; otherwise
+/// the result is true, even if nothing was removed. `members` gives the list inside `proof`, which is shortened in place.
 ///
 /// The members are a proof at every step, so a search that runs out of budget keeps its progress.
 pub(crate) fn remove_runs<P, T>(

@@ -52,7 +52,8 @@ pub struct Floor {
     pub writes_only: bool,
 }
 
-/// The check of availability. Its name in verdicts is `availability`. Without a floor it measures only.
+/// The check that counts served operations by second, node and side, and reports each side of a partition that falls below the
+/// floor. Without a floor it only measures. Its name in verdicts is `availability`.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Availability {
     /// The required availability, or `None` to only measure.
@@ -125,7 +126,8 @@ fn eras(events: &[Event]) -> Vec<FaultInterval<'_>> {
     std::iter::once(first).chain(changes.map(era)).collect()
 }
 
-/// The pairs of nodes that a partition cuts off from each other, in one direction or both.
+/// The pairs `(node, other)` that the `grudge` in a partition event's `value` cuts off from each other. A link that is cut in
+/// both directions appears twice. Empty if there is no grudge.
 fn cut_links(value: &Value) -> impl Iterator<Item = (&str, &str)> {
     let grudge = value.get("grudge").and_then(Value::as_object);
     grudge.into_iter().flatten().flat_map(|(node, others)| {
@@ -188,9 +190,9 @@ impl Share {
 struct SideCount {
     share: Share,
     nodes: usize,
-    /// When the partition began.
+    /// When the partition began, in nanoseconds.
     since: u64,
-    /// The first operations that were not served.
+    /// The history indexes of the first `SHOWN` operations that were not served.
     refused: Vec<u64>,
 }
 

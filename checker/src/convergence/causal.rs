@@ -2,7 +2,8 @@
 //!
 //! A *session* is one client's sequence of operations. A *dot* such as a:2 names one write by an *actor* (a writer in the
 //! store) and its counter. A *clock* is a version vector, and *covers* each actor's dots up to its counter. A *trail* lists
-//! the versions of a key that one session wrote or read.
+//! the versions of a key that one session wrote or read. An *incarnation* of a key, in code a `life`, is a period between
+//! the times that the store forgot the key and restarted its versions.
 //!
 //! The causal past of an operation is the transitive closure of session order (its client's earlier operations) and
 //! writes-into (the write whose value it read). A history is invalid if it has:
@@ -71,7 +72,7 @@ pub struct Causal {
 }
 
 impl Causal {
-    /// The check for a store with these rules.
+    /// Creates the check. `rules` says whether the store uses last-writer-wins, and whether real time orders an item's writes.
     #[must_use]
     pub fn new(rules: Rules) -> Self {
         Self { rules }
@@ -198,7 +199,8 @@ impl<'b, 'h> Audit<'b, 'h> {
         }
     }
 
-    /// Adds the write that a read observed, and that write's past, to the past of the reader's session.
+    /// If `op_id` is a read of another session's write, adds that write's past to the past of the reader's session, and the write
+    /// too if it was acknowledged. Records in `baseless` a read whose value was never written, or was written only later.
     fn learn(&mut self, op_id: OpId) {
         let entry = self.index.entry_at(op_id);
         if entry.act != Action::Read {
@@ -221,7 +223,8 @@ impl<'b, 'h> Audit<'b, 'h> {
         }
     }
 
-    /// Checks that an operation includes all that its causal past wrote or read of the same key.
+    /// Checks that a successful operation includes all that its causal past wrote or read of the same key. Records one missed
+    /// operation in `lacking`, or counts the miss in `unproved` if only real time suggests it. Also updates `rates`.
     fn judge(&mut self, op_id: OpId) {
         let entry = self.index.entry_at(op_id);
         let is_suspect = Cell::new(false);
@@ -265,7 +268,8 @@ impl<'b, 'h> Audit<'b, 'h> {
     }
 }
 
-/// Whether an operation lacks what an earlier one to the same key wrote or showed.
+/// Whether `later` certainly lacks the version that `earlier`, an operation on the same key, wrote or read. With clocks, false
+/// if the dot of that version is unknown.
 fn lacks(index: &VersionIndex<'_>, causes: &Causes, later: OpId, earlier: OpId) -> bool {
     if index.order(later) != Order::Clock {
         return index.lacks(later, earlier);
@@ -273,7 +277,8 @@ fn lacks(index: &VersionIndex<'_>, causes: &Causes, later: OpId, earlier: OpId) 
     shown_dot(index, causes, earlier).is_some_and(|dot| index.lacks_dot(later, dot))
 }
 
-/// The dot of the version that an operation made or showed, where it is known which.
+/// The dot of the version that an operation wrote or read. For a read, that is the only dot in its response, or else the dot of
+/// the write that it observed. None if unknown.
 fn shown_dot(index: &VersionIndex<'_>, causes: &Causes, op_id: OpId) -> Option<Dot> {
     if index.entry_at(op_id).act != Action::Read {
         return index.own_dot(op_id);

@@ -21,13 +21,13 @@ use crate::history::Event;
 use actions::{Action, actions};
 use names::Name;
 
-/// How long an injection is assumed to take, if the history does not tell.
+/// How long injecting a fault is assumed to take, if the history does not record it.
 const ASSUMED_INJECTION_NS: u64 = 5_000_000_000;
 
 /// An allowance for the time between the end of an injection and its event.
 const RECORDING_NS: u64 = 100_000_000;
 
-/// A fault, according to the nemesis' events.
+/// One fault that the nemesis injected, such as a partition or a kill: its kind, its period in the history, and its effects.
 #[derive(Debug, Clone, Copy)]
 pub struct Fault<'h> {
     /// The function of the event that began it.
@@ -73,7 +73,7 @@ impl<'h> Fault<'h> {
         }
     }
 
-    /// Whether it keeps a node or link from responding. Clock faults do not.
+    /// Whether the fault may keep a node or link from responding. True for every fault except one that only moves clocks.
     pub(crate) fn keeps_from_answering(&self) -> bool {
         self.effects.disrupts
     }
@@ -82,13 +82,13 @@ impl<'h> Fault<'h> {
         self.effects.moves_clocks
     }
 
-    /// Whether it can destroy data stored on only one node, at some time between two positions. A power loss, a
-    /// corruption and a replacement can. A kill cannot, unless the history records that effect for it.
+    /// Whether the fault is active between the positions `from` and `to`, and can destroy data stored on only one node. A power
+    /// loss, a corruption and a replacement can. A kill cannot, unless the history records that effect for it.
     pub(crate) fn destroys_data(&self, from: usize, to: usize) -> bool {
         self.effects.destroys_data && self.is_active_between(from, to)
     }
 
-    /// Whether it is active at some time between two positions.
+    /// Whether the fault is active at some time strictly between the positions `from` and `to`. An unhealed fault stays active.
     pub(crate) fn is_active_between(&self, from: usize, to: usize) -> bool {
         self.begun < to && self.healed.is_none_or(|healed| healed > from)
     }
@@ -208,7 +208,7 @@ impl<'h> Timeline<'h> {
         }
     }
 
-    /// Resets the clocks of the listed nodes, or else of all. Returns whether all clocks are right now.
+    /// Marks the clocks of `nodes` as reset, or all clocks if `nodes` is not a list. Returns whether no skewed clock remains.
     fn reset_clocks(&mut self, nodes: &Value) -> bool {
         match nodes.as_array() {
             Some(nodes) => self.skewed_nodes.retain(|skewed| !nodes.iter().any(|node| node == skewed)),
@@ -217,7 +217,8 @@ impl<'h> Timeline<'h> {
         self.skewed_nodes.is_empty()
     }
 
-    /// The indexes in `faults` of the active faults that an action ends.
+    /// The indexes in `faults` of the active faults that an action with this `name` and `value` ends. Of several candidates, it
+    /// prefers those with the same value. A bare `stop` prefers a bare `start`, and faults that do not move clocks.
     fn ended_by(&self, name: Name<'_>, value: &Value) -> Vec<usize> {
         let mut ended: Vec<usize> = (self.first_active..self.faults.len())
             .filter(|&at| self.faults[at].healed.is_none() && name.ends(Name::of(self.faults[at].kind)))
@@ -264,13 +265,15 @@ impl<'h> Timeline<'h> {
     }
 }
 
-/// Whether a `start` that ends no kill only starts nodes that are running, as at the end of a test, and is no fault.
+/// Whether a `start` action that ended no kill merely starts nodes, as at the end of a test, and so begins no fault. `subject` is
+/// the rest of its name (`db` in `start-db`), and `names` are those of all actions. True if the history has no `stop` of that
+/// subject, and either has a `kill` of it, or the action is a bare `start` whose `value` is `all` or has `targets`.
 fn only_restarts(subject: &str, value: &Value, names: &[Name<'_>]) -> bool {
     let names_nodes = subject.is_empty() && (value == "all" || value.get("targets").is_some());
     !names.contains(&Name::Stop(subject)) && (names_nodes || names.contains(&Name::Kill(subject)))
 }
 
-/// The elements of a list, or the keys of an object.
+/// The nodes that an event's `value` names: the strings of a list, or the keys of an object. Empty for any other value.
 fn named_nodes(value: &Value) -> BTreeSet<&str> {
     match value {
         Value::Array(nodes) => nodes.iter().filter_map(Value::as_str).collect_tree(),

@@ -25,7 +25,7 @@ use crate::history::{Event, Operation, Outcome};
 /// How long ordinary reads may lag behind, unless they are marked as final.
 pub const SETTLE: Duration = Duration::from_secs(5);
 
-/// The final reads of one key.
+/// The final reads of one key, and whether they began late enough to show its final state.
 #[derive(Debug)]
 pub(crate) struct FinalReads<'o, 'h> {
     /// In order of invocation. All succeeded; there may be none.
@@ -34,7 +34,7 @@ pub(crate) struct FinalReads<'o, 'h> {
     pub(crate) timing: Timing,
 }
 
-/// When the final reads began. Only settled ones can show a violation.
+/// When a key's final reads began, relative to its last write and to faults. Only settled reads can show a violation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Timing {
     /// The replicas had time to converge.
@@ -58,7 +58,7 @@ impl<'h> Reader<'h> {
     }
 }
 
-/// When the system was free of faults.
+/// The faults of a history and the time allowed for convergence. It decides which reads are settled and final.
 pub(crate) struct QuietPeriods<'h> {
     faults: Vec<Fault<'h>>,
     events: &'h [Event],
@@ -74,7 +74,8 @@ impl<'h> QuietPeriods<'h> {
         Self { faults, events, settle, healed_ns }
     }
 
-    /// The final reads among the operations of one key, which come in order of invocation.
+    /// Selects the final reads among `operations`, which are those of one key in order of invocation. Successful reads and
+    /// replica reads qualify. If none is settled, it returns each reader's last read after the last write, with `Timing::Early`.
     pub(crate) fn final_reads<'o, 'e>(
         &self,
         operations: impl IntoIterator<Item = &'o Operation<'e>>,
@@ -92,7 +93,8 @@ impl<'h> QuietPeriods<'h> {
         self.final_reads_among(reads, &writes)
     }
 
-    /// Like `final_reads`, given the successful reads of an object and its writes that did not fail.
+    /// Selects the final reads of an object from its successful `reads`, in order of invocation, given its `writes` that did not
+    /// fail. If none is settled, it returns each reader's last read after the last write, with `Timing::Early`.
     pub(crate) fn final_reads_among<'o, 'e>(
         &self,
         mut reads: Vec<&'o Operation<'e>>,
@@ -130,7 +132,8 @@ impl<'h> QuietPeriods<'h> {
         if late.is_empty() { marked } else { late }
     }
 
-    /// Whether a key was written after its last replica read, and clients' final reads show that later round.
+    /// Whether a key's replica reads are out of date: a write was invoked after the last of them, and the key's final reads are
+    /// not early and all began after that write. `operations` are the key's, in order of invocation.
     pub(super) fn outdates_replica_reads<'o, 'e: 'o>(
         &self,
         operations: impl DoubleEndedIterator<Item = &'o Operation<'e>> + Clone,
@@ -142,7 +145,8 @@ impl<'h> QuietPeriods<'h> {
         timing != Timing::Early && reads.iter().all(|read| read.call > write.call)
     }
 
-    /// Whether the replicas had time to converge between a write, the last heal, and this read.
+    /// Whether `read` began at least the settle time after both `written_ns`, the time of a write, and the history's last heal.
+    /// It ignores whether the read is marked as final.
     pub(crate) fn is_settled(&self, read: &Operation<'_>, written_ns: u64) -> bool {
         u128::from(read.start_ns()) >= u128::from(written_ns.max(self.healed_ns)) + self.settle.as_nanos()
     }
@@ -182,7 +186,8 @@ impl<'h> QuietPeriods<'h> {
         self.active_at(read.call).next().map(|fault| fault.index)
     }
 
-    /// Like `fault_during`, but only for faults whose heal growler would have recognised.
+    /// The index of the event that began a fault which kept nodes from responding when `read` began, if any. Only kinds of fault
+    /// whose heal growler would have recognised count.
     pub(crate) fn known_fault_during(&self, read: &Operation<'_>) -> Option<u64> {
         self.active_at(read.call).find(|fault| fault.is_known).map(|fault| fault.index)
     }
@@ -203,7 +208,7 @@ impl<'h> QuietPeriods<'h> {
     }
 }
 
-/// Whether a node answered that it does not store the key.
+/// Whether `read` failed with the error `not-a-replica`, by which a node says that it does not store the key.
 pub(crate) fn is_not_a_replica(read: &Operation<'_>) -> bool {
     read.outcome() == Outcome::Fail && read.error().is_some_and(|error| *error == "not-a-replica")
 }
@@ -226,7 +231,8 @@ impl Round {
         write.outcome() != Outcome::Fail
     }
 
-    /// The round of the read that was invoked at this position.
+    /// The round of the read that was invoked at `position`: from the invocation of the last of `writes` before it to that of the
+    /// next. Failed writes are ignored.
     pub(crate) fn at<'o, 'h: 'o>(position: usize, writes: impl Iterator<Item = &'o Operation<'h>>) -> Self {
         let mut round = Self { start: 0, end: usize::MAX };
         for write in writes.filter(|write| Self::is_started_by(write)) {

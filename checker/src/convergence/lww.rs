@@ -61,7 +61,8 @@ use crate::sensitivity::{Sensitivity, SensitivityPlan};
 use crate::verdict::collector::Findings;
 use crate::verdict::{Budget, Check, Report, judge_by_examining};
 
-/// The audit of a store in which the last writer wins. Its name in verdicts is `lww`.
+/// The check that no acknowledged write loses to one with a lower timestamp, in a last-writer-wins store. It also counts the
+/// writes that the rule discards. Its name in verdicts is `lww`.
 #[derive(Debug, Clone, Copy)]
 pub struct Lww {
     settle: std::time::Duration,
@@ -74,7 +75,8 @@ impl Default for Lww {
 }
 
 impl Lww {
-    /// The same check, but ordinary reads count as final only this long after the last write and the last heal.
+    /// Sets how long after a key's last write, and after the last fault was healed, an unmarked read counts as final. The default
+    /// is 5 seconds.
     #[must_use]
     pub fn settling(self, settle: std::time::Duration) -> Self {
         Self { settle }
@@ -139,7 +141,7 @@ struct Write<'h> {
     best: (Stamp<'h>, OpId),
 }
 
-/// A write that was sent with a context.
+/// A write that was sent with a context: its invocation, and what it and the key's earlier such writes may have replaced.
 struct Sent<'h> {
     call: Moment,
     /// The join of the contexts of this write and all earlier ones.
@@ -249,7 +251,7 @@ impl<'h> KeyAudit<'h> {
     }
 }
 
-/// A write, and a read that shows a lower timestamp.
+/// Evidence of `lost-against-lww`: a write with its timestamp, a read that shows a lower one, and which proof applies.
 #[derive(Clone, Copy)]
 struct Lost<'h> {
     write: OpId,
@@ -284,7 +286,8 @@ impl<'h> Audit<'_, 'h> {
         }
     }
 
-    /// Finds responses whose clock covers a write, but whose timestamp is lower than that write's.
+    /// Applies proof 1: finds responses whose clock covers a write with a greater timestamp than theirs, and counts each in
+    /// `lost` under the greatest such write. Skips writes whose absence a delete or a context can explain.
     fn by_clocks(&self, key_ops: &[OpId], key: &KeyAudit<'h>, lost: &mut Tally<OpId, Lost<'h>>) {
         let index = self.index;
         for &answer in key_ops.iter().filter(|&&op_id| shows(index, op_id)) {
@@ -298,7 +301,9 @@ impl<'h> Audit<'_, 'h> {
         }
     }
 
-    /// Finds writes with a greater timestamp than every final response.
+    /// Applies proof 2: adds to `lost`, unless already there, each write that was acknowledged before the final responses `end`
+    /// and has a greater timestamp than all of them. Skips writes whose absence a delete or a context can explain. Does nothing
+    /// if a final response has data but no timestamp.
     fn in_the_end(&self, key: &KeyAudit<'h>, end: &End, lost: &mut Tally<OpId, Lost<'h>>) {
         let shown =
             end.answers.iter().map(|&answer| Some((self.shown(answer)?, answer))).collect::<Option<Vec<_>>>();
@@ -332,7 +337,8 @@ impl<'h> Audit<'_, 'h> {
         });
     }
 
-    /// Counts the writes that last-writer-wins discarded.
+    /// Adds the writes of one key that last-writer-wins discarded to the three `lww_losses` stats. `end` has the key's final
+    /// responses, if any, which decide for a write that no other write covers.
     fn count_losses(&mut self, key_ops: &[OpId], end: Option<&End>) {
         let index = self.index;
         let versions = end.and_then(|end| versions_of(index, &end.answers)).unwrap_or_default();

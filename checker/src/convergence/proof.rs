@@ -20,7 +20,8 @@ pub(super) fn op(index: &VersionIndex<'_>, op_id: OpId) -> Op {
     index.operation(op_id).into()
 }
 
-/// What an operation wrote or read, with the versions by which its key is compared.
+/// Describes an operation for a finding's facts: the value that it wrote or read, omitted if null or a list, and its versions as
+/// text. These are its timestamp if timestamps order the key, or else its version ids (dots), or else its version number.
 pub(super) fn state(index: &VersionIndex<'_>, op_id: OpId) -> State {
     let (operation, entry) = (index.operation(op_id), index.entry_at(op_id));
     let value = if entry.act.writes() {
@@ -43,13 +44,14 @@ pub(super) fn final_reads(index: &VersionIndex<'_>, end: &End) -> Vec<Op> {
     end.answers.iter().map(|&read| op(index, read)).collect()
 }
 
-/// A finding whose proof is these operations, on the key of the last.
+/// Builds a finding of the anomaly `name` with the operations `proof` and these `facts`. Its key is that of the last operation.
 pub(super) fn finding(index: &VersionIndex<'_>, name: &str, proof: &[OpId], facts: EventualFacts) -> Finding {
     let key = proof.last().and_then(|&last| index.operation(last).key());
     Finding::new(name, key, proof.iter().map(|&op_id| index.operation(op_id).index).collect(), facts)
 }
 
-/// The finding that no final read has the element of this acknowledged add, although nobody removed it.
+/// Builds the `lost-element` finding that none of the key's final reads, `end`, has the element of the acknowledged `add`. The
+/// caller must have checked that, and that the element was not removed.
 pub(super) fn not_in_final_reads(index: &VersionIndex<'_>, end: &End, add: &Operation<'_>) -> Finding {
     let (element, read) = (add.argument().clone(), index.operation(end.last()));
     let final_reads = final_reads(index, end);
@@ -59,8 +61,9 @@ pub(super) fn not_in_final_reads(index: &VersionIndex<'_>, end: &End, add: &Oper
     finding.with_context(end.indexes(index)).caused_by(add.index)
 }
 
-/// The provenance check's name for a read of a value that cannot have been written. `write` is the value's write, which
-/// failed or began after the read.
+/// The anomaly name for a read of a value that cannot have been written, as in the provenance check. `write` is the value's
+/// write: `phantom-value` if there is none, `aborted-read` if it failed, and otherwise `future-read`, since it began after the
+/// read.
 pub(super) fn name_of_unwritten(write: Option<&Operation<'_>>) -> &'static str {
     match write.map(Operation::outcome) {
         None => PHANTOM_VALUE,

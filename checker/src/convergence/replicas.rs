@@ -78,10 +78,10 @@ use crate::verdict::stats::Stat;
 use crate::verdict::summands::Counted;
 use crate::verdict::{Budget, Check, Report, judge_by_examining};
 
-/// Missing elements that a finding lists. All are counted.
+/// The most missing elements that a finding lists for each response. All are counted.
 const LISTED: usize = 8;
 
-/// The check of convergence. Its name in verdicts is `convergence`.
+/// The check that all replicas finally agree and hold every acknowledged write. Its name in verdicts is `convergence`.
 #[derive(Debug, Clone, Copy)]
 pub struct Convergence {
     rules: Rules,
@@ -101,25 +101,25 @@ enum Peers {
 }
 
 impl Convergence {
-    /// The check for a store with these rules.
+    /// Creates the check. `rules` says whether the store uses last-writer-wins, and whether real time orders an item's writes.
     #[must_use]
     pub fn new(rules: Rules) -> Self {
         Self { rules, settle: SETTLE, peers: Peers::None, has_sessions: false }
     }
 
-    /// The same check, told that the other checks of eventual consistency run too, so that it names losses as they do. With
-    /// `is_set`, the objects are sets and those checks include `set-full`.
+    /// Declares that the other checks of eventual consistency run too, so that this one names losses as they do. With `is_set`,
+    /// the objects are compared as sets, and those checks include `set-full`.
     pub(crate) fn with_peers(self, is_set: bool) -> Self {
         Self { peers: if is_set { Peers::Sets } else { Peers::Versions }, ..self }
     }
 
-    /// The same check, told whether the store promises the session guarantees. They order some writes that have no versions.
+    /// Sets whether the store provides the session guarantees. If so, the check uses them to order writes that have no versions.
     pub(crate) fn with_sessions(self, has_sessions: bool) -> Self {
         Self { has_sessions, ..self }
     }
 
-    /// The same check, but ordinary reads count only this long after the last write and the last heal (default:
-    /// [`SETTLE`]).
+    /// Sets how long after a key's last write, and after the last fault was healed, an unmarked read counts as final. The default
+    /// is [`SETTLE`].
     #[must_use]
     pub fn settling(self, settle: Duration) -> Self {
         Self { settle, ..self }
@@ -249,7 +249,7 @@ impl Audit<'_, '_> {
         });
     }
 
-    /// The writes that were acknowledged before the final reads began.
+    /// The writes in `key_ops`, excluding deletes, that were acknowledged before the final reads `end` began.
     fn acknowledged(&self, key_ops: &[OpId], end: &End) -> impl Iterator<Item = OpId> {
         key_ops.iter().copied().filter(|&op_id| {
             let entry = self.index.entry_at(op_id);
@@ -290,7 +290,9 @@ impl Audit<'_, '_> {
         }
     }
 
-    /// The most specific name of a lost write.
+    /// The anomaly name for the lost `write`. It is `lost-write` if this check runs alone. Otherwise it is the name that another
+    /// check gives the same loss, if one applies: `lost-element`, `lost-against-lww` or `sibling-lost`. `is_element` is true if
+    /// the write added an element that no final read has and nobody removed.
     fn name_of_loss(&self, end: &End, write: OpId, is_element: bool) -> &'static str {
         let (index, lww) = (self.index, self.rules.lww);
         let stamp = index.entry_at(write).stamp;
@@ -309,7 +311,8 @@ impl Audit<'_, '_> {
         }
     }
 
-    /// The write that the final reads show, if a loss on this key rests on the session guarantees.
+    /// The write that the last final read shows, if only the session guarantees order this key's writes, so that the proof of a
+    /// loss must cite it. `None` otherwise, or if that write is unknown or is the initial value.
     fn predecessor(&self, end: &End) -> Option<OpId> {
         let order = self.order.filter(|_| is_unordered(self.index, self.rules, end.last()))?;
         order.write_shown_by(end.last()).filter(|&write| !self.index.is_initial(write))

@@ -73,23 +73,24 @@ pub struct Resurrection {
 }
 
 impl Resurrection {
-    /// The check for a store with these rules.
+    /// Creates the check. `rules` says whether the store uses last-writer-wins, and whether real time orders an item's writes.
     #[must_use]
     pub fn new(rules: Rules) -> Self {
         Self { rules, settle: SETTLE, is_set: false, has_sessions: false }
     }
 
-    /// The same check, which with `is_set` also looks for removed elements that are back in their sets.
+    /// Sets whether the objects are sets. If so, the check also looks for removed elements that have reappeared.
     pub(crate) fn of_sets(self, is_set: bool) -> Self {
         Self { is_set, ..self }
     }
 
-    /// The same check, told whether the store promises the session guarantees. They order some writes that have no versions.
+    /// Sets whether the store provides the session guarantees. If so, the check uses them to order writes that have no versions.
     pub(crate) fn with_sessions(self, has_sessions: bool) -> Self {
         Self { has_sessions, ..self }
     }
 
-    /// The same check, but ordinary reads count as final only this long after the last write and the last heal.
+    /// Sets how long after a key's last write, and after the last fault was healed, an unmarked read counts as final. The default
+    /// is 5 seconds.
     #[must_use]
     pub fn settling(self, settle: std::time::Duration) -> Self {
         Self { settle, ..self }
@@ -215,7 +216,8 @@ impl Audit<'_, '_> {
         }
     }
 
-    /// Finds responses whose clock covers a delete, but that show a version it replaced.
+    /// Applies rule 1: finds responses whose clock covers one of the acknowledged `deletes`, but that show a value which it
+    /// certainly replaced. Counts them in `back` by the resurrected version.
     fn by_clocks(&self, key_ops: &[OpId], deletes: &[OpId], back: &mut Tally<Dot, DeletedRead>) {
         let index = self.index;
         let mut lines: FxHashMap<ActorId, Line> = HashMap::default();
@@ -292,7 +294,9 @@ impl Audit<'_, '_> {
         finding(index, anomaly::RESURRECTED, &proof, facts)
     }
 
-    /// Finds deleted versions or values that every final response shows.
+    /// Applies rule 2: adds to `back`, unless already there, each version that all final responses `end` show although one of
+    /// `deletes` replaced it and completed before them. If a final response has no dots, it applies rule 3 instead, which reports
+    /// its finding directly.
     fn in_the_end(
         &mut self,
         key_ops: &[OpId],
@@ -316,8 +320,8 @@ impl Audit<'_, '_> {
         }
     }
 
-    /// Applies rule 3 of the module's header, for final responses without dots. `back` has the versions that clocks
-    /// have already shown to be resurrected, which are not reported again.
+    /// Applies rule 3, for final responses without dots: reports a finding, or counts the value in `unproved` if only real time
+    /// suggests it. `back` has the versions that clocks have already shown to be resurrected, which are not reported again.
     fn by_value(&mut self, key_ops: &[OpId], deletes: &[OpId], end: &End, back: &Tally<Dot, DeletedRead>) {
         let (index, answer) = (self.index, end.last());
         let Some(shown) = index.operation(answer).result().filter(|value| !value.is_null()) else { return };
@@ -371,7 +375,8 @@ impl Audit<'_, '_> {
         }
     }
 
-    /// Classifies the reads that show a value after a delete, for the stats.
+    /// Counts each read of a single non-null version after one of `deletes` in the stats, as `stale_reads`, `reinserted`,
+    /// `concurrent` (and perhaps `lww_losses`) or `indeterminate`. Skips reads without a clock, and deletes without a dot.
     fn tell_apart(&mut self, key_ops: &[OpId], deletes: &[OpId]) {
         let index = self.index;
         let mut ended: Vec<OpId> = deletes.to_vec();

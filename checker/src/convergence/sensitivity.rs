@@ -49,7 +49,7 @@ use crate::sensitivity::{
 };
 use crate::verdict::{Budget, Check, Validity};
 
-/// A kind of mutation.
+/// A kind of mutation, as listed in the module's table. It is not a fault of the nemesis.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum FaultKind {
     ReplicaBehind,
@@ -129,7 +129,9 @@ pub(super) fn measure(
     (!sensitivity.kinds.is_empty()).then_some(sensitivity)
 }
 
-/// The number of sites, and a sample of them as large as the plan requests and can afford.
+/// Returns the number of `changes`, one for each site, and a stratified random sample of them in their original order. The sample
+/// has at most `plan.injections`, and fewer if checking them would exceed `plan.operations`, though that budget always allows
+/// one.
 fn pick(
     subject: &Subject<'_, '_>,
     scope: Scope,
@@ -150,7 +152,8 @@ fn pick(
     (places, (0..).zip(changes).filter_map(is_wanted).collect())
 }
 
-/// `Ok` if the check detects the mutation, and otherwise the reason why it does not.
+/// Runs `check` on a copy of the key with `change` applied, and with `Scope::History` then on the whole history if the key shows
+/// no violation. `Ok` if it detects the mutation. `Err` says why not: no read could show it, or the result was valid or unknown.
 fn outcome(
     check: &dyn Check,
     subject: &Subject<'_, '_>,

@@ -2,7 +2,8 @@
 //!
 //! A *trail* lists a session's operations on a key with the versions that they require. A *dot* such as a:2 names one write
 //! by an *actor* (a writer in the store) and its counter. A *clock* is a version vector, and *covers* each actor's dots up to
-//! its counter. An *incarnation* (`life`) of a key lasts until the store forgets the key by collecting its tombstone.
+//! its counter. An *incarnation* (`life`) of a key lasts until the store forgets the key by collecting its tombstone. A *part*
+//! is one session's operations in one incarnation of a key.
 //!
 //! A session is the sequence of one client's operations. It continues under a new process number after an indeterminate
 //! operation. A successful operation violates a guarantee as follows ([`version_index`](crate::history::version_index)
@@ -68,7 +69,7 @@ pub struct SessionGuarantees {
 }
 
 impl SessionGuarantees {
-    /// The check for a store with these rules.
+    /// Creates the check. `rules` says whether the store uses last-writer-wins, and whether real time orders an item's writes.
     #[must_use]
     pub fn new(rules: Rules) -> Self {
         Self { rules }
@@ -142,13 +143,12 @@ ids! {
     TrailId;
 }
 
-/// The two trails of a part: its writes, then its reads. A part is one session's operations in one incarnation of a
-/// key.
+/// The ids of the two trails of a part: that of its writes, then that of its reads.
 fn trails(part: PartId) -> [TrailId; 2] {
     [2 * part.index(), 2 * part.index() + 1].map(TrailId::new)
 }
 
-/// The trail of a part that an operation is added to.
+/// The trail of `part` for an operation with the action `act`: that of its reads for a read, and otherwise that of its writes.
 fn trail(part: PartId, act: Action) -> TrailId {
     let [writes, reads] = trails(part);
     if act == Action::Read { reads } else { writes }
@@ -201,6 +201,7 @@ impl<'b, 'h> Audit<'b, 'h> {
     }
 
     /// Checks a successful operation against its own session's past and, for a read, against that of other sessions.
+    /// Records the results in `violations`. For a read, it also records which writes of other sessions its session has now seen.
     fn judge(&mut self, op_id: OpId) {
         let entry = self.index.entry_at(op_id);
         let reads = entry.act == Action::Read;
@@ -237,8 +238,8 @@ impl<'b, 'h> Audit<'b, 'h> {
     }
 
     /// Checks a read against the other sessions whose writes its session has seen. Returns a write and a read of theirs
-    /// that it lacks, if any, each with the sighting that requires it. The first violates monotonic writes, and the
-    /// second writes follow reads.
+    /// that it lacks, if any, each with the `Sighting` that requires it: the seen write W and the read that saw it. The first
+    /// violates monotonic writes, and the second writes follow reads. Stops early if the step budget runs out.
     fn others(&mut self, op_id: OpId) -> [Option<(Missing, Option<Sighting>)>; 2] {
         let mut found = [None; 2];
         let session = self.index.entry_at(op_id).session;

@@ -2,7 +2,7 @@
 //! each with a `ValidationException`.
 //!
 //! The values and lengths are those of the API Reference. The rules of expressions are in the Developer Guide, and in
-//! ScyllaDB's `test/alternator`. No expression here names an attribute that a case stores.
+//! ScyllaDB's `test/alternator`. No expression here names an attribute that the workload stores.
 
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};

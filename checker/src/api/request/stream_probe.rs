@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use super::IteratorType;
 use crate::api::value::Text;
 
-/// Several requests that answer one question about a table's stream. They move no iterator of its polls.
+/// Several requests that answer one question about a table's stream. They do not advance the iterators that polls use.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct StreamProbe {
     pub table: Text,

@@ -8,7 +8,8 @@ use crate::api::expression::{Action, Comparator, Condition, Operand, Path, Segme
 use crate::api::request::Style;
 use crate::api::value::{AttributeValue, Text};
 
-/// How expressions and PartiQL differ. They share the structure of conditions and operands.
+/// A writer of conditions, operands and updates as text, implemented for expressions and for PartiQL. The required methods
+/// cover what differs between the two, and the provided methods write the structure that they share.
 pub(super) trait Language {
     fn style(&self) -> Style;
     fn name(&mut self, name: &Text) -> String;
@@ -190,7 +191,7 @@ pub(super) trait Language {
     }
 }
 
-/// The precedence of AND.
+/// The precedence of AND. Higher numbers bind tighter: OR is 0, NOT is 2.
 pub(super) const AND: u8 = 1;
 
 fn precedence(condition: &Condition) -> u8 {
@@ -202,7 +203,7 @@ fn precedence(condition: &Condition) -> u8 {
     }
 }
 
-/// `SET` as `Set`.
+/// Lowercases all but the first letter of `word`: `SET` becomes `Set`.
 fn capitalised(word: &str) -> String {
     let (first, rest) = word.split_at(1);
 
@@ -213,7 +214,8 @@ fn symbol(comparator: Comparator) -> &'static str {
     ["=", "<>", "<", "<=", ">", ">="][comparator as usize]
 }
 
-/// Whether a name is certainly no reserved word, and needs no quotes.
+/// Whether an attribute name is certainly not a reserved word, and so needs no placeholder or quotes. True only for `pk`, `sk`,
+/// and one lowercase letter with an optional digit.
 pub(super) fn is_plain(name: &str) -> bool {
     matches!(name.as_bytes(), [b'a'..=b'z'] | [b'a'..=b'z', b'0'..=b'9'] | b"pk" | b"sk")
 }

@@ -19,7 +19,8 @@ pub(super) fn updates(actions: &[Action], style: Style) -> Map<String, Value> {
     actions.iter().map(|action| (action.path().attribute().to_owned(), update(action))).collect()
 }
 
-/// Adds `Expected`, `QueryFilter` or `ScanFilter`, with its `ConditionalOperator`.
+/// Adds `condition` to `body` as the parameter `name`, which is `Expected`, `QueryFilter` or `ScanFilter`. For an OR, and for an
+/// AND unless `style` is `Terse`, it also adds `ConditionalOperator`.
 pub(super) fn condition(body: &mut Map<String, Value>, name: &str, condition: &Condition, style: Style) {
     let parts = match condition {
         Condition::And(parts) if style == Style::Terse => parts,
@@ -39,7 +40,7 @@ pub(super) fn condition(body: &mut Map<String, Value>, name: &str, condition: &C
     body.insert(name.to_owned(), comparisons.into());
 }
 
-/// Rewrites a comparison with `Value` and `Exists`, the oldest members of `Expected`, where they can express it.
+/// Rewrites an `EQ` or `NULL` comparison to use `Value` and `Exists`, the oldest members of `Expected`. Others stay unchanged.
 fn shorten(comparison: &mut Value, style: Style) {
     let value = &comparison["AttributeValueList"][0];
 

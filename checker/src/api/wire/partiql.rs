@@ -25,7 +25,7 @@ pub(super) fn body(request: &Request) -> Value {
     }
 }
 
-/// The parameters of a statement, in the order of its text.
+/// A writer of one PartiQL statement. It collects the values of the `?` parameters in the order in which they appear.
 struct Statement {
     style: Style,
     parameters: Vec<AttributeValue>,
@@ -75,7 +75,8 @@ impl Language for Statement {
     }
 }
 
-/// The literal of a value, if AWS documents one.
+/// Formats `value` as a PartiQL literal. None if it is or contains a value without a documented literal: a binary, a binary
+/// set, an empty set, a false `NULL`, or a number in an unusual form.
 fn inline(value: &AttributeValue, style: Style) -> Option<String> {
     let joined = |values: &[AttributeValue]| {
         Some(values.iter().map(|value| inline(value, style)).collect::<Option<Vec<_>>>()?.join(", "))
@@ -179,7 +180,8 @@ impl Statement {
         body
     }
 
-    /// The clauses of an UPDATE, each after a space.
+    /// Writes the SET and REMOVE clauses of an UPDATE, each preceded by whitespace. Each action gets its own clause, except that
+    /// the style `Terse` joins adjacent assignments. ADD and DELETE become a SET with `set_add` or `set_delete`.
     fn clauses(&mut self, actions: &[Action]) -> String {
         let mut text = String::new();
         let mut follows_set = false;

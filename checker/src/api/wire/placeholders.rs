@@ -10,11 +10,11 @@ use crate::api::expression::{Condition, Path};
 use crate::api::request::{Flaw, Style};
 use crate::api::value::{AttributeValue, Text};
 
-/// Placeholders for [`Style::Keywords`]. Some begin with others.
+/// The placeholder names for [`Style::Keywords`], which look like keywords. Some are prefixes of others.
 const KEYWORDS: [&str; 10] =
     ["set", "SET", "settings", "AND", "remove", "OR", "add", "size", "between", "in"];
 
-/// The names and values of one request's expressions.
+/// A writer of one request's expressions. It collects the attribute names and values that it replaces with placeholders.
 pub(super) struct Placeholders {
     style: Style,
     names: Vec<Text>,
@@ -85,8 +85,9 @@ impl Placeholders {
         self.list(&paths)
     }
 
-    /// Returns `condition` with the flaw added. The added clause is meant to be true, so a server that overlooks the
-    /// flaw gets the same result as for `condition`.
+    /// Adds `flaw` to a write, and returns its condition: `condition`, if any, AND an added clause. That clause is meant to be
+    /// true, so a server that overlooks the flaw gets the same result. Some flaws are not in the clause: they register an unused
+    /// placeholder, or add the legacy `Expected` to `body`.
     pub(super) fn spoil(
         &mut self,
         condition: Option<String>,

@@ -51,7 +51,7 @@ impl Language for Prose {
     }
 }
 
-/// A string without its quotes, or other JSON.
+/// Serialises `value` as JSON text, but without the quotes if it is a string.
 fn word(value: impl serde::Serialize) -> String {
     match json!(value) {
         Value::String(text) => text,
@@ -112,7 +112,8 @@ fn words<const N: usize>(parts: [Option<String>; N]) -> String {
     parts.into_iter().flatten().filter(|part| !part.is_empty()).collect::<Vec<_>>().join(" ")
 }
 
-/// A part of a response in the notation of [`Request::summary`]: `{n: 1, pk: "a"}` for an item.
+/// Formats a part of a response, given as DynamoDB's JSON, in one line in the notation of [`Request::summary`]. An item becomes
+/// `{n: 1, pk: "a"}`, and null becomes `none`.
 #[must_use]
 pub fn result_summary(result: &Value) -> String {
     match result {
@@ -156,7 +157,7 @@ impl Request {
         words([Some(self.operation().to_owned()), Some(details), legacy, token, arn, mistake])
     }
 
-    /// The summary, cut if it is long.
+    /// The request in one line, as `summary` gives it, but cut with an ellipsis after 300 characters.
     #[must_use]
     pub fn short_summary(&self) -> String {
         excerpt(&self.summary(), 0)

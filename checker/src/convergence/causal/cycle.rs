@@ -35,8 +35,9 @@ type Superseded = Groups<OpId, OpId>;
 /// For each operation, the number of edges that keep it from being pruned.
 type Holders = IdVec<OpId, u32>;
 
-/// The shortest cycle found in each component. Each hop follows the previous one, and a version edge leads from the last
-/// hop to the first.
+/// Returns the shortest cycle found in each strongly connected component, ordered by their earliest operations. Each hop follows
+/// the previous one, and a version edge leads from the last hop to the first. `shown` has each actor's known writes, and
+/// `pasts` has session order and writes-into.
 pub(super) fn find(
     index: &VersionIndex<'_>,
     shown: &ObservedWrites<'_>,
@@ -144,12 +145,13 @@ fn strip<I: IntoIterator<Item = OpId>>(
     }
 }
 
-/// All operations that took effect, or may have.
+/// The nodes of the graph: all reads, writes and deletes, whatever their outcome. Replica reads are left out.
 fn nodes<'p>(pasts: &'p CausalOrder<'_, '_>) -> impl Iterator<Item = OpId> + use<'p> {
     pasts.index.entries.ids().filter(|&op_id| pasts.index.entry_at(op_id).act != Action::Other)
 }
 
-/// The direct predecessors of an operation.
+/// The direct predecessors of an operation: the previous successful operation of its session, the write that it read, and the
+/// writes just before it in version order.
 fn direct<'p>(
     pasts: &'p CausalOrder<'_, '_>,
     superseded: &'p Superseded,
@@ -160,7 +162,7 @@ fn direct<'p>(
     last.into_iter().chain(pasts.cause(op_id)).chain(superseded.of(op_id).iter().copied())
 }
 
-/// The strongly connected components of more than one operation.
+/// The strongly connected components of more than one operation, in the subgraph of the operations `left`, which must be sorted.
 fn components(pasts: &CausalOrder<'_, '_>, superseded: &Superseded, left: &[OpId]) -> Vec<Vec<OpId>> {
     let mut graph = DiGraph::<OpId, (), u32>::new();
     for &op_id in left {

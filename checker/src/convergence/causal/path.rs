@@ -28,13 +28,13 @@ pub(super) struct CausalOrder<'b, 'h> {
 }
 
 impl<'b, 'h> CausalOrder<'b, 'h> {
-    /// The write that a read shows, if it was invoked before the read ended.
+    /// The write whose value `read` returned. None if that write is unknown, or was invoked only after the read ended.
     pub(super) fn cause(&self, read: OpId) -> Option<OpId> {
         self.causes[read].filter(|&cause| self.index.entry_at(cause).call < self.index.entry_at(read).end)
     }
 
     /// The shortest path to `effect` from a `wanted` operation, including both. `superseded` returns a write's predecessors
-    /// in version order. The edge of the first hop is meaningless.
+    /// in version order, which count as further edges. The edge of the first hop is meaningless. None if there is no such path.
     pub(super) fn way<I: IntoIterator<Item = OpId>>(
         &self,
         effect: OpId,

@@ -22,7 +22,8 @@ pub(super) struct Vectors {
 }
 
 impl Vectors {
-    /// Allocates the vectors of a history. Fails if they need more than `bytes`.
+    /// Allocates zeroed vector clocks for each session, and for each write that another session reads. Fails with a message for
+    /// the user if they need more than `bytes` of memory.
     pub(super) fn new(index: &VersionIndex<'_>, causes: &Causes, bytes: u64) -> Result<Self, String> {
         let sessions = index.sessions.len();
         let mut carriers = IdVec::from(vec![None; index.entries.len()]);
@@ -50,7 +51,7 @@ impl Vectors {
         self.rows[session.index() * self.sessions + other.index()]
     }
 
-    /// Counts one more successful operation of a session.
+    /// Increments the session's own entry in its vector clock, for one more successful operation.
     pub(super) fn advance(&mut self, session: SessionId) {
         self.rows[session.index() * self.sessions + session.index()] += 1;
     }
@@ -63,8 +64,8 @@ impl Vectors {
         }
     }
 
-    /// Joins the vector of another session's write into that of its reader. If the write was acknowledged, `answered`
-    /// counts the writer's operations up to and including it, and these enter the reader's past too.
+    /// Joins the vector stored with `write`, an operation of `writer`, into that of `session`, which read it. If the write was
+    /// acknowledged, `answered` counts the writer's operations up to and including it, and these enter the reader's past too.
     pub(super) fn learn(
         &mut self,
         session: SessionId,

@@ -33,7 +33,7 @@ pub(super) fn actions(events: &[Event]) -> Vec<Action<'_>> {
     if is_written_twice(&paired) { paired } else { singles }
 }
 
-/// Joins each event with the next one, if that can be its completion.
+/// Merges each of `singles`, which are actions of one event, with the next one if that can be its completion. Others stay single.
 fn pair<'h>(singles: &[Action<'h>]) -> Vec<Action<'h>> {
     let shared = shared_values(singles);
     let mut paired = Vec::new();
@@ -45,7 +45,8 @@ fn pair<'h>(singles: &[Action<'h>]) -> Vec<Action<'h>> {
     paired
 }
 
-/// Whether most actions have two events. The end of the history may have cut the last one short.
+/// Whether more of the actions have two events than one. A last action with one event is not counted, because the end of the
+/// history may have cut it short.
 fn is_written_twice(paired: &[Action<'_>]) -> bool {
     let pairs = paired.iter().filter(|action| action.invoked < action.completed).count();
     let singles = paired.iter().rev().skip(1).filter(|action| action.invoked == action.completed).count();

@@ -52,7 +52,7 @@ impl<'h> Name<'h> {
         }
     }
 
-    /// Whether an event of this name can end a fault that began with the other one.
+    /// Whether an event of this name can end a fault that an event named `fault` began.
     pub(super) fn ends(self, fault: Self) -> bool {
         match (self, fault) {
             (Self::HealAll, _) | (Self::Stop("" | "clock"), Self::Skew) => true,
@@ -65,7 +65,8 @@ impl<'h> Name<'h> {
         }
     }
 
-    /// Whether growler knows the fault that this name begins, and so would recognise its heal.
+    /// Whether growler knows the fault that this name begins, and so would recognise its heal. False only for a
+    /// `Start` or `Other` name that is not a bare `start`, a partition, `start-packet` or `delay`.
     pub(super) fn is_known(self) -> bool {
         match self {
             Self::Start(subject) => matches!(subject, "" | "packet") || subject.starts_with("partition"),

@@ -72,7 +72,7 @@ impl<'b> Contents<'b> {
         forgotten || (same_dots && same_number)
     }
 
-    /// The elements of another list that this one lacks, each once.
+    /// The elements of the list in `other` that this response's list lacks, each once, in the order of `other`.
     pub(in crate::convergence) fn lacks(&self, other: &Self) -> Vec<&'b Value> {
         let mut seen: FxHashSet<&Value> = elements(self.value).iter().collect();
         elements(other.value).iter().filter(|element| seen.insert(element)).collect()
@@ -128,7 +128,8 @@ pub(in crate::convergence) fn agreement(
     proven.map_or(Agreement::Undecided, |(one, other)| Agreement::Differ(one, other))
 }
 
-/// Whether the final responses are all the same.
+/// Whether the final responses in `end` all agree, in their values and in the versions that they carry. Open writes excuse
+/// no difference.
 pub(in crate::convergence) fn all_agree(index: &VersionIndex<'_>, end: &End) -> bool {
     differing(index, &end.answers).is_ok()
 }
@@ -180,7 +181,7 @@ struct OpenWrites<'b, 'h> {
     repeated: FxHashSet<&'b Value>,
 }
 
-/// What was observed by reads that completed before the final reads began.
+/// The dots, values and list elements that were observed by reads that completed before the final reads began.
 #[derive(Default)]
 struct Seen<'b> {
     dots: FxHashSet<Dot>,
@@ -266,7 +267,8 @@ impl<'b, 'h> OpenWrites<'b, 'h> {
         }) && self.end.answers.iter().any(|&op_id| self.holding(op_id).value.is_array())
     }
 
-    /// Two lists that differ in an element that no open write can have changed.
+    /// Two final responses whose lists differ in an element that no open write can have changed. `None` if there are no such two,
+    /// or if an open write may have changed any element.
     fn differing_lists(&self) -> Option<(OpId, OpId)> {
         let is_sure = self.is_sure_element()?;
         let sure = |op_id: OpId| -> FxHashSet<&Value> {
@@ -329,7 +331,8 @@ impl<'b, 'h> OpenWrites<'b, 'h> {
     }
 }
 
-/// Whether a write of the key has a version. A set is then one item, and a write of any element writes all others back.
+/// Whether a write of the key that did not fail carries a version: dots, a timestamp or a version number. A set is then stored
+/// as one item, and a write of any element writes all others back.
 pub(in crate::convergence) fn has_versioned_write(index: &VersionIndex<'_>, key_ops: &[OpId]) -> bool {
     key_ops.iter().any(|&op_id| {
         let entry = index.entry_at(op_id);
@@ -337,7 +340,7 @@ pub(in crate::convergence) fn has_versioned_write(index: &VersionIndex<'_>, key_
     })
 }
 
-/// The elements that these operations may have removed.
+/// The elements that may have been removed: the arguments of the `remove` operations in `key_ops` that did not fail.
 pub(in crate::convergence) fn removed<'h>(
     index: &VersionIndex<'h>,
     key_ops: &[OpId],

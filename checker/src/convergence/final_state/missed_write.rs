@@ -22,7 +22,7 @@ pub(in crate::convergence) fn missed_write(
     by_version(index, &writes, reads).or_else(|| by_value(index, &writes, reads))
 }
 
-/// The first acknowledged write that one response lacks by its version, and the other does not.
+/// The first acknowledged one of `writes` that, judging by version metadata, exactly one of the two responses lacks.
 fn by_version(index: &VersionIndex<'_>, writes: &[OpId], [one, other]: [OpId; 2]) -> Option<OpId> {
     let has_version = |&write: &OpId| index.entry_at(write).is_ok() && index.order(write) != Order::RealTime;
     let mut versioned = writes.iter().copied().filter(has_version);
@@ -30,7 +30,7 @@ fn by_version(index: &VersionIndex<'_>, writes: &[OpId], [one, other]: [OpId; 2]
 }
 
 /// The later of the writes whose values the two responses show. If one response has no item, the first delete after
-/// that write instead, if there is one.
+/// that write instead, if there is one, preferring an acknowledged delete. None if neither response shows a written value.
 fn by_value(index: &VersionIndex<'_>, writes: &[OpId], reads: [OpId; 2]) -> Option<OpId> {
     let values = reads.map(|read| Contents::of(index, read).value);
     let is_shown = |&write: &OpId| {
@@ -44,7 +44,8 @@ fn by_value(index: &VersionIndex<'_>, writes: &[OpId], reads: [OpId; 2]) -> Opti
     Some(first_acknowledged(index, deletes).unwrap_or(later))
 }
 
-/// Of the elements that only one response has, the one whose last write came first.
+/// Takes the last write of each set element that only one of the responses has, and returns the earliest of these writes,
+/// preferring an acknowledged one.
 fn by_element(index: &VersionIndex<'_>, writes: &[OpId], reads: [OpId; 2]) -> Option<OpId> {
     let [one, other] = reads.map(|read| Contents::of(index, read));
     let mut differing: FxHashSet<&Value> = one.lacks(&other).into_iter().chain(other.lacks(&one)).collect();

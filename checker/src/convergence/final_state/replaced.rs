@@ -60,7 +60,7 @@ impl Causes {
     }
 }
 
-/// Makes a clock cover all that another one covers. Keeps it sorted.
+/// Raises `clock` to the pointwise maximum of itself and `other`. Keeps it sorted.
 pub(in crate::convergence) fn join(clock: &mut Vec<Dot>, other: &[Dot]) {
     other.iter().for_each(|&dot| add(clock, dot));
 }
@@ -73,12 +73,14 @@ pub(in crate::convergence) fn is_sent_with_context(index: &VersionIndex<'_>, op_
     with_context && entry.may_write()
 }
 
-/// An upper bound on the dots that a write replaced, or `None` if there is no bound.
+/// A clock that covers every dot that the write may have replaced: its context, or else the clock that it returned. `None` if
+/// neither is known, so that it may have replaced anything.
 pub(in crate::convergence) fn at_most<'b>(index: &'b VersionIndex<'_>, op_id: OpId) -> Option<&'b [Dot]> {
     index.sent(op_id).or_else(|| index.clock(op_id))
 }
 
-/// The dots that a write has replaced for certain, if it took effect.
+/// A clock whose covered dots the write certainly replaced if it took effect, apart from its own dot: its context, or the clock
+/// returned by a `write` or `cas` without a context that left no siblings. `None` if nothing is certain.
 pub(in crate::convergence) fn at_least<'b>(index: &'b VersionIndex<'_>, op_id: OpId) -> Option<&'b [Dot]> {
     if let Some(sent) = index.sent(op_id) {
         return Some(sent);
@@ -89,13 +91,13 @@ pub(in crate::convergence) fn at_least<'b>(index: &'b VersionIndex<'_>, op_id: O
     if is_blind && siblings.is_none_or(|siblings| siblings <= 1) { index.clock(op_id) } else { None }
 }
 
-/// Whether a write replaced this version for certain, if it took effect.
+/// Whether the write `op_id` certainly replaced the version `dot`, if it took effect. False for the write's own dot.
 pub(in crate::convergence) fn replaced(index: &VersionIndex<'_>, op_id: OpId, dot: Dot) -> bool {
     index.own_dot(op_id) != Some(dot) && at_least(index, op_id).is_some_and(|clock| covers(clock, dot))
 }
 
-/// What the deletes among these operations can have replaced. Their tombstones may have been collected, leaving no other
-/// record.
+/// An upper bound on the versions that the deletes in `key_ops` replaced, ignoring failed deletes. Their tombstones may have
+/// been collected, leaving no other record.
 pub(in crate::convergence) fn of_deletes(index: &VersionIndex<'_>, key_ops: &[OpId]) -> Causes {
     let mut causes = Causes::nothing();
     for &op_id in key_ops.iter().filter(|&&op_id| index.entry_at(op_id).may_delete()) {
@@ -104,7 +106,8 @@ pub(in crate::convergence) fn of_deletes(index: &VersionIndex<'_>, key_ops: &[Op
     causes
 }
 
-/// What a state with these versions can have replaced in all its past, deletes excepted ([`of_deletes`]).
+/// An upper bound on the versions replaced in the whole past of a state that holds `versions`, except by deletes
+/// ([`of_deletes`]). It is `Anything` if the writer of one of the versions is unknown or has no bound.
 pub(in crate::convergence) fn of_versions(index: &VersionIndex<'_>, versions: &[Dot]) -> Causes {
     let mut causes = Causes::nothing();
     for &dot in versions {

@@ -18,7 +18,7 @@ use crate::convergence::final_reads::{Round, Timing, is_not_a_replica};
 use crate::history::Operation;
 use crate::history::version_index::{Moment, OpId, VersionIndex};
 
-/// The origin of the final responses.
+/// The kind of read that gave a key's final responses.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(in crate::convergence) enum Source {
     /// A local read of each replica.
@@ -44,7 +44,7 @@ impl End {
         self.answers.last().copied().unwrap_or_default()
     }
 
-    /// The indexes of the final reads.
+    /// The history indexes of the final reads, in order of invocation.
     pub(in crate::convergence) fn indexes(&self, index: &VersionIndex<'_>) -> Vec<u64> {
         self.answers.iter().map(|&read| index.operation(read).index).collect()
     }
@@ -73,7 +73,8 @@ impl Ending {
 }
 
 impl QuietPeriods<'_> {
-    /// The final responses of the key with these operations.
+    /// Selects the final responses of the key whose operations are `key_ops`, or says why it has none: it was never written, has
+    /// no final read, is uncovered, or was read during a fault.
     pub(in crate::convergence) fn ending(&self, index: &VersionIndex<'_>, key_ops: &[OpId]) -> Ending {
         let Some(written_ns) = last_write_ns(index, key_ops) else { return Ending::Unwritten };
         let operations = key_ops.iter().map(|&op_id| index.operation(op_id));
@@ -106,7 +107,8 @@ impl QuietPeriods<'_> {
     }
 }
 
-/// The time in nanoseconds at which the last write of a key ended, or was invoked if it never did.
+/// The time in nanoseconds at which the last write of a key ended, or was invoked if it never did. Failed writes are ignored.
+/// `None` if there is no other write.
 fn last_write_ns(index: &VersionIndex<'_>, key_ops: &[OpId]) -> Option<u64> {
     let writes = key_ops.iter().filter(|&&op_id| index.entry_at(op_id).may_write());
     let end = |operation: &Operation<'_>| operation.completion.unwrap_or(operation.invocation).time;

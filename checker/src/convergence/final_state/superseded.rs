@@ -84,7 +84,8 @@ impl<'h> CoveredStamps<'h> {
         outdone
     }
 
-    /// The greatest timestamp that a clock covers, or `None` if it covers no write.
+    /// The greatest timestamp of the writes that `clock` covers, or `None` if it covers no write. `Unknown` if one of them has no
+    /// timestamp, or if the clock covers an unclaimed dot and the key has a write whose dot is unknown.
     pub(in crate::convergence) fn newest(&self, clock: &[Dot]) -> Option<Newest<'h>> {
         clock.iter().filter(|dot| dot.counter > 0).filter_map(|&dot| self.newest_of(dot)).max()
     }

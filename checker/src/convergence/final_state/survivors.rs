@@ -32,7 +32,9 @@ pub(in crate::convergence) enum Survivors<'h> {
 }
 
 impl<'h> Survivors<'h> {
-    /// Derives the state from the final responses. `None` if they carry too little information.
+    /// Derives the surviving state from `end`, the final responses of the key with the operations `key_ops`. It uses their dots
+    /// if all have them, and otherwise their values or version numbers. `lww` says whether the store uses last-writer-wins.
+    /// `None` if the responses carry too little information.
     pub(in crate::convergence) fn new(
         index: &VersionIndex<'h>,
         key_ops: &[OpId],
@@ -75,7 +77,8 @@ impl<'h> Survivors<'h> {
         end.answers.iter().all(is_absent).then_some(Self::Absent { emptied })
     }
 
-    /// Whether an acknowledged write is absent from the state, although nothing can have replaced it.
+    /// Whether the acknowledged write `op_id` is lost: it is absent from the state, although nothing can have replaced it. False
+    /// if that cannot be decided, as for a write whose version is unknown.
     pub(in crate::convergence) fn lack(&self, index: &VersionIndex<'h>, op_id: OpId) -> bool {
         let entry = index.entry_at(op_id);
         match self {
@@ -125,7 +128,7 @@ fn shown_last<'h>(index: &VersionIndex<'h>, key_ops: &[OpId], end: &End) -> Opti
     Some(latest)
 }
 
-/// The dots of all responses, sorted, if all of them have dots.
+/// The distinct dots of the responses `answers`, sorted. `None` if one of them does not report dots.
 pub(in crate::convergence) fn versions_of(index: &VersionIndex<'_>, answers: &[OpId]) -> Option<Vec<Dot>> {
     let mut versions = Vec::new();
     for &answer in answers {
@@ -136,15 +139,17 @@ pub(in crate::convergence) fn versions_of(index: &VersionIndex<'_>, answers: &[O
     Some(versions)
 }
 
-/// The greatest timestamp of the responses and the deletes, or `None` if there are neither.
+/// The greatest timestamp among the responses `answers` that hold a version and the deletes in `key_ops` that did not fail.
+/// `Unknown` if one of these has no timestamp, and `None` if there are none.
 fn newest_of<'h>(index: &VersionIndex<'h>, key_ops: &[OpId], answers: &[OpId]) -> Option<Newest<'h>> {
     let held = answers.iter().filter(|&&answer| index.dots(answer).is_some_and(|dots| !dots.is_empty()));
     let deletes = key_ops.iter().filter(|&&op_id| index.entry_at(op_id).may_delete());
     held.chain(deletes).map(|&op_id| Newest::of(index.entry_at(op_id).stamp)).max()
 }
 
-/// The join of all contexts that writes were sent with. Under last-writer-wins, such a write may have replaced one with a
-/// greater timestamp than its own, and then lost to a third.
+/// The join of the contexts of the writes in `key_ops` that did not fail; `Anything` if one was sent with a context that is
+/// unknown. Under last-writer-wins, such a write may have replaced one with a greater timestamp than its own, and then lost
+/// to a third.
 fn sent(index: &VersionIndex<'_>, key_ops: &[OpId]) -> Causes {
     let mut sent = Causes::nothing();
     for &op_id in key_ops.iter().filter(|&&op_id| replaced::is_sent_with_context(index, op_id)) {

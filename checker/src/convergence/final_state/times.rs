@@ -25,7 +25,8 @@ pub(in crate::convergence) struct Times {
 }
 
 impl Times {
-    /// Adds a key whose final responses all agree with `agreed`.
+    /// Records the time to convergence of a key whose final responses, `end`, all agree with the response `agreed`. Also advances
+    /// the run's latest times at which a key had no more writes or faults, and at which a reader first saw the agreed state.
     pub(in crate::convergence) fn add(
         &mut self,
         index: &VersionIndex<'_>,
@@ -55,7 +56,8 @@ impl Times {
     }
 }
 
-/// The responses of the same function as `agreed` that came after the last one that differs from it, earliest first.
+/// The successful operations with the same `f` as `agreed` (`read` or `replica-read`) that completed after the last such one
+/// that disagrees with it, in order of completion.
 fn last_agreeing(index: &VersionIndex<'_>, key_ops: &[OpId], agreed: OpId) -> Vec<OpId> {
     let f = index.operation(agreed).f();
     let is_answer = |&op_id: &OpId| index.entry_at(op_id).is_ok() && index.operation(op_id).f() == f;

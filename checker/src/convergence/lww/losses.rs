@@ -1,7 +1,7 @@
 //! Finds the acknowledged writes of one key that last-writer-wins discarded, for the stats of the `lww` check. A write is not
 //! discarded but *knowingly replaced* if a write that covers it had seen no concurrent one with a greater timestamp. A *dot*
 //! such as a:2 names one write by an *actor* (a writer in the store) and its counter. A *clock* is a version vector, and
-//! *covers* each actor's dots up to its counter.
+//! *covers* each actor's dots up to its counter. A *line* is one actor's writes.
 //!
 //! Each actor's writes are sorted by counter, each with the join of all clocks up to it. Binary search then finds an
 //! actor's first write that covers a dot, even if the store's clocks regress. This takes O(n · actors · log n) for n
@@ -32,14 +32,14 @@ struct Write<'h> {
     newest: Stamp<'h>,
 }
 
-/// The writes of one actor, by their counters.
+/// The writes of one actor, sorted by counter.
 type Line<'h> = Vec<Write<'h>>;
 
 /// Locates a write: the index of its actor's `Line`, and its index in that line.
 #[derive(Clone, Copy)]
 pub(super) struct WritePosition(usize, usize);
 
-/// The writes of one key.
+/// The acknowledged writes and deletes of one key, indexed by actor to decide which of them last-writer-wins discarded.
 pub(super) struct Losses<'b, 'h> {
     index: &'b VersionIndex<'h>,
     lines: Vec<Line<'h>>,
@@ -99,7 +99,7 @@ impl<'b, 'h> Losses<'b, 'h> {
         line
     }
 
-    /// The writes, excluding deletes, in arbitrary order.
+    /// The position, operation, dot and timestamp of each write, excluding deletes, in arbitrary order.
     pub(super) fn writes(&self) -> impl Iterator<Item = (WritePosition, OpId, Dot, Stamp<'h>)> {
         let all = self.lines.iter().enumerate().flat_map(|(number, line)| {
             line.iter().enumerate().map(move |(at, write)| (WritePosition(number, at), write))
@@ -180,12 +180,13 @@ fn saw<'b>(index: &'b VersionIndex<'_>, write: &Write<'_>) -> impl Iterator<Item
     })
 }
 
-/// How many writes of a line have counters up to this one.
+/// The number of writes in `line`, one actor's writes sorted by counter, whose counter is at most `counter`.
 fn upto(line: &[Write<'_>], counter: u64) -> usize {
     counter_search::upto(line, counter, |write| write.dot.counter)
 }
 
-/// An actor's counter in a clock. Uses binary search, because clocks are long if a key's tombstones were often collected.
+/// An actor's counter in a sorted clock, or 0 if it has none. Uses binary search, because clocks are long if a key's tombstones
+/// were often collected.
 fn counter_in(clock: &[Dot], actor: ActorId) -> u64 {
     clock.binary_search_by_key(&actor, |dot| dot.actor).map_or(0, |at| clock[at].counter)
 }

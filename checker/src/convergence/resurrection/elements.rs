@@ -3,9 +3,8 @@
 //!
 //! That is a violation if every `add` of the element was acknowledged before an acknowledged `remove` began, and the remove
 //! ranks above them: by its version, by the session guarantees, because the element is an initial one, or under
-//! [`Rules::ordered_writes`]. A read
-//! that lacked it in between proves nothing, since it may have reached a replica that had not seen the add. Otherwise the
-//! element is counted, with an explanation. Carts merge by union and are not checked.
+//! [`Rules::ordered_writes`]. A read that lacked it in between proves nothing, since it may have reached a replica that had not
+//! seen the add. Otherwise the element is counted, with an explanation. Carts merge by union and are not checked.
 
 use std::collections::BTreeMap;
 
@@ -31,7 +30,8 @@ fn elements<'h>(read: &Operation<'h>) -> &'h [Value] {
     read.result().and_then(Value::as_array).map_or(&[], Vec::as_slice)
 }
 
-/// The finding for a removed element that is back. `absent` is a read that lacked the element after the remove.
+/// Builds the `resurrected` finding for an element that the final reads `end` have, although `remove` followed its `add`.
+/// `absent` is a read that lacked the element after the remove, if there is one.
 fn resurrected(
     index: &VersionIndex<'_>,
     end: &End,
@@ -50,7 +50,7 @@ fn resurrected(
     finding(index, RESURRECTED, &proof, facts).caused_by(index.operation(remove).index)
 }
 
-/// The operations on one set.
+/// The operations and final reads of one set.
 struct Set<'s> {
     key_ops: &'s [OpId],
     end: &'s End,
@@ -58,7 +58,8 @@ struct Set<'s> {
     rewrites: &'s [OpId],
 }
 
-/// The check of all sets of a history.
+/// The state of the resurrection check over all sets of a history: its settings, and its counts of removes and of elements that
+/// are back without a proven violation.
 pub(super) struct Sets<'b, 'h> {
     index: &'b VersionIndex<'h>,
     /// None if the store promises no session guarantees.
@@ -118,8 +119,9 @@ impl<'b, 'h> Sets<'b, 'h> {
         }
     }
 
-    /// Checks an element that every final read has, and reports it if it was resurrected. Returns the reason if it
-    /// legitimately survived a remove, and `None` in all other cases.
+    /// Checks an element that every final read has, and reports it if it was resurrected, or counts it in `unproved` if
+    /// only real time suggests so. `writes` are its adds and removes that did not fail. Returns the reason if it legitimately
+    /// survived a remove, and `None` in all other cases.
     fn check_element(
         &mut self,
         set: &Set<'_>,
@@ -163,7 +165,8 @@ impl<'b, 'h> Sets<'b, 'h> {
         explanation.filter(|_| !is_unproved)
     }
 
-    /// Whether a remove supersedes the adds of its element, and the `others` that may write it back, in any store.
+    /// Whether `remove` ranks above all `adds` of its element, and the `others` that may write it back, without assuming that
+    /// real time orders writes: by version, by the session guarantees, or because they are part of the initial state.
     fn ranks_above_all(&self, remove: OpId, adds: &[OpId], others: &[OpId]) -> bool {
         let index = self.index;
         let removed = index.entry_at(remove);

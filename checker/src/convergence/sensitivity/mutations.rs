@@ -76,7 +76,8 @@ struct Seen {
     writes: Vec<(usize, usize)>,
 }
 
-/// A history whose copies are mutated.
+/// A history indexed by key, from which mutations are enumerated and mutated copies are made. Its keys are numbered from 0, in
+/// order of their first operations.
 pub(super) struct Subject<'b, 'h> {
     history: &'b History<'h>,
     events: &'h [Event],
@@ -117,7 +118,7 @@ impl<'b, 'h> Subject<'b, 'h> {
         self.history.version_index(self.rules)
     }
 
-    /// Whether the key is a register that may end with any of its writes.
+    /// Whether the key is a register whose writes neither versions nor real time order, so that it may end with any of them.
     fn is_unordered(&self, seen: &Seen) -> bool {
         let (index, first) = (self.index(), seen.key_ops[0]);
         is_unordered(index, self.rules, first) && !index.is_set(index.entry_at(first).key)
@@ -139,17 +140,17 @@ impl<'b, 'h> Subject<'b, 'h> {
         change.at.first().map_or(written, |&response| response.min(written))
     }
 
-    /// The cost of checking the history, in operations.
+    /// The cost of checking the history, in operations, estimated as half of its events plus one.
     pub(super) fn operations(&self) -> u64 {
         self.events.len() as u64 / 2 + 1
     }
 
-    /// The cost of checking one key, in operations.
+    /// The cost of checking one key, in operations, estimated as half of its events and the nemesis', plus one.
     pub(super) fn operations_of(&self, key: usize) -> u64 {
         self.keys[key].events.len() as u64 / 2 + 1
     }
 
-    /// The events of a key's operations, and those of the nemesis.
+    /// Copies the events of the key with this number, and those of the nemesis, in history order.
     pub(super) fn of(&self, key: usize) -> Vec<Event> {
         self.keys[key].events.iter().map(|&position| self.events[position].clone()).collect()
     }
@@ -231,7 +232,9 @@ impl<'b, 'h> Subject<'b, 'h> {
         vec![(seen.end().iter().map(|look| look.ret).collect(), Answer::Absent)]
     }
 
-    /// For a key that was written once, the mutations in which one read returns no item.
+    /// For a key that was written once, the mutations in which one client read that returned a value returns no item instead.
+    /// Only reads whose session already had a response for the key qualify, and `amid` selects those that overlap a write, or
+    /// else those that do not. Each has the position of the read's completion and the new response. Empty for any other key.
     fn only_write_missed(&self, seen: &Seen, amid: bool) -> Vec<(Vec<usize>, Answer)> {
         if !is_written_once(self.index(), &seen.key_ops) {
             return Vec::new();
@@ -344,7 +347,7 @@ impl Seen {
     }
 }
 
-/// `count` mutations that no read could have observed.
+/// `count` placeholder mutations that no read could have observed: they change no position, and their response is a dummy.
 fn unseen(count: usize) -> Vec<(Vec<usize>, Answer)> {
     (0..count).map(|_| (Vec::new(), Answer::Older(0))).collect()
 }
@@ -359,7 +362,8 @@ fn same(one: &Event, other: &Event) -> bool {
     one.value == other.value && one.extra().version == other.extra().version
 }
 
-/// Copies the response of `from` into a completion.
+/// Overwrites the response in the completion `event` with that of `from`: value, old image, version, context, timestamp and
+/// number of siblings.
 fn replace(event: &mut Event, from: &Event) {
     event.value = from.value.clone();
     event.observed = from.observed.clone();
@@ -370,7 +374,7 @@ fn replace(event: &mut Event, from: &Event) {
     (extra.version, extra.context, extra.timestamp, extra.siblings) = (version, context, timestamp, siblings);
 }
 
-/// Removes one of several versions from a response.
+/// Removes the dot `dropped` from a response's version, and updates its number of siblings. Its value and context stay.
 fn drop_dot(event: &mut Event, dropped: &str) {
     let left: Vec<&str> = dots(event).filter(|&dot| dot != dropped).collect();
     let (version, count) = (left.join("|"), left.len() as u64);

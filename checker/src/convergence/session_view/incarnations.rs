@@ -30,7 +30,8 @@ impl Incarnations {
         Self { known: vec![false; index.lives()].into(), of_keys: vec![Vec::new(); index.keys.len()].into() }
     }
 
-    /// Records that a response belongs to an incarnation.
+    /// Registers `life` as an incarnation of the key of `op_id`, so that later responses are checked against it. Does nothing if
+    /// it is already known.
     pub(in crate::convergence) fn seen(&mut self, index: &VersionIndex<'_>, op_id: OpId, life: LifeId) {
         if !std::mem::replace(&mut self.known[life], true) {
             let of_key = &mut self.of_keys[index.entry_at(op_id).key];
@@ -40,7 +41,8 @@ impl Incarnations {
         }
     }
 
-    /// The incarnations to check a response against: its own, and those whose absence no delete explains.
+    /// The incarnations seen so far to check the response of `op_id` against: its own, and, if it has a clock that orders the
+    /// key, the key's others whose absence no delete explains, newest first.
     pub(in crate::convergence) fn of<'l>(
         &'l self,
         index: &VersionIndex<'_>,

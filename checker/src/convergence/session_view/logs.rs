@@ -120,7 +120,7 @@ fn grown(clocks: &mut Vec<Dot>, scratch: &mut Vec<Dot>, last: Span, dots: &[Dot]
     Span::since(before, clocks)
 }
 
-/// The number of entries with numbers below `before`. Gallops from the end, because the boundary is usually near it.
+/// The number of entries whose sequence number is below `before`. Gallops from the end, because the boundary is usually near it.
 fn steps_below(list: &[Step], before: u32) -> usize {
     let (mut from, mut until, mut width) = (list.len(), list.len(), 1);
     while from > 0 && list[from - 1].number >= before {
@@ -130,7 +130,7 @@ fn steps_below(list: &[Step], before: u32) -> usize {
     from + list[from..until].partition_point(|step| step.number < before)
 }
 
-/// A response, and the least version that includes all responses up to it.
+/// An entry of an incarnation's log: the source of a response, and the least version that includes all responses up to it.
 #[derive(Debug, Clone, Copy, Default)]
 struct LogEntry<O> {
     /// The caller's id for the source of the response.
@@ -163,7 +163,8 @@ impl<O: Copy + Default> Logs<O> {
         self.lists.push(life, LogEntry { own, needs: needs.max(last.needs), clock });
     }
 
-    /// The sources of the entries that `later` may lack, newest first. A source appears once for each such entry.
+    /// The sources (the `own` given to `push`) of the entries in the log of `life` that come after the last one which the
+    /// response of `later` includes, newest first. These are the entries that it may lack. A source appears once for each.
     pub(in crate::convergence) fn recent<'l>(
         &'l self,
         index: &'l VersionIndex<'_>,

@@ -58,7 +58,7 @@ enum Writers {
     Several,
 }
 
-/// The value that an operation writes; none if it writes nothing or null.
+/// The value that an operation writes, whatever its outcome. None if it writes nothing or null.
 pub(in crate::convergence) fn written<'h>(index: &VersionIndex<'h>, op_id: OpId) -> Option<&'h Value> {
     index.operation(op_id).written().filter(|value| !value.is_null())
 }
@@ -130,7 +130,8 @@ impl<'h> ObservedWrites<'h> {
         }
     }
 
-    /// The only write of the value that a read returned.
+    /// The only write, not failed, of the value that `read` returned to its key. None if there are none or several, or if the
+    /// value is not indexed because every read of it has a dot with a known writer.
     fn by_its_value(&self, index: &VersionIndex<'h>, read: OpId) -> Option<OpId> {
         let value = index.operation(read).result()?;
         match self.by_value.get(&(index.entry_at(read).key, value)) {
@@ -146,12 +147,12 @@ impl<'h> ObservedWrites<'h> {
         value.and_then(|value| self.by_value.get(&value)).is_some_and(|&writers| writers != Writers::Nobody)
     }
 
-    /// The write that made a dot.
+    /// The write that created `dot`, including an indeterminate one whose dot was inferred from a read. None if unknown.
     pub(in crate::convergence) fn writer(&self, index: &VersionIndex<'h>, dot: Dot) -> Option<OpId> {
         index.writer(dot).or_else(|| self.unanswered.get(&dot).copied())
     }
 
-    /// The write whose version a read shows.
+    /// The write that `read` shows: the writer of its only dot, or else the only write of its value. None if neither is known.
     pub(in crate::convergence) fn write_of(&self, index: &VersionIndex<'h>, read: OpId) -> Option<OpId> {
         let by_dot = match index.dots(read) {
             Some(&[dot]) => self.writer(index, dot),
@@ -165,7 +166,7 @@ impl<'h> ObservedWrites<'h> {
         self.by_actor.of(actor)
     }
 
-    /// The writes of a key in the order of their numbers, if its versions are numbered and it was never deleted.
+    /// The writes of a key in the order of their numbers, if its versions are numbered and it was never deleted. Otherwise empty.
     pub(in crate::convergence) fn numbered(&self, key: KeyId) -> &[VersionedWrite] {
         self.by_number.of(key)
     }

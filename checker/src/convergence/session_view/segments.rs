@@ -25,8 +25,8 @@ pub(in crate::convergence) struct Parts {
 }
 
 impl Parts {
-    /// Numbers the parts that have a successful operation. `life` returns an operation's incarnation. Linear, apart from
-    /// sorting the sessions of each incarnation.
+    /// Assigns each successful read, write and delete to a part, and numbers the parts. `life` returns an operation's
+    /// incarnation, or `None` to leave it out. Linear, apart from sorting the sessions of each incarnation.
     pub(in crate::convergence) fn new(
         index: &VersionIndex<'_>,
         life: impl Fn(OpId) -> Option<LifeId>,

@@ -5,7 +5,8 @@
 //!
 //! This serves the checks of monotonic writes and writes follow reads. A *session* is one client's sequence of operations. A
 //! read *includes* the writes that its version reflects. An *actor* is a writer in a version vector. An *incarnation*
-//! (`life`) of a key lasts until the store forgets the key by collecting its tombstone.
+//! (`life`) of a key lasts until the store forgets the key by collecting its tombstone. A *part* is one session's operations in
+//! one incarnation. A *cursor* marks how far a part has processed a sequence of writes.
 
 use std::collections::HashMap;
 
@@ -74,7 +75,8 @@ impl<'b, 'h> Dependencies<'b, 'h> {
         self.exhausted.is_none()
     }
 
-    /// The sighting that requires `session` to include the most operations of `other`. `None` if it need include none.
+    /// Of the writes of `other` that `session` has seen, the one that requires it to include the most operations of `other`, with
+    /// the read that saw it. `None` if it need include none.
     pub(super) fn of(&self, session: SessionId, other: SessionId) -> Option<Sighting> {
         self.seen.of(session, other)
     }
@@ -88,7 +90,8 @@ impl<'b, 'h> Dependencies<'b, 'h> {
         }
     }
 
-    /// Records the writes that a read includes. Returns whether the write that it shows is certainly among them.
+    /// Records the writes that `read` includes by its clock or version number, and that its part `own` has not processed yet.
+    /// Returns whether the write whose version it returned is certainly recorded by now, which is false without a clock.
     fn take(&mut self, read: OpId, own: PartId) -> bool {
         let (index, shown) = (self.index, self.shown);
         let entry = index.entry_at(read);
@@ -131,7 +134,8 @@ impl<'b, 'h> Dependencies<'b, 'h> {
     /// Records that a read includes these writes. Returns how many of them the cursor may move past.
     ///
     /// The count stops at the first write that was invoked after the read completed. Such a write claims a version that
-    /// already existed, so this read did not see it, but a later one may.
+    /// already existed, so this read did not see it, but a later one may. If the step budget is exhausted, it records nothing
+    /// and counts all.
     fn see(&mut self, read: OpId, writes: &[VersionedWrite]) -> usize {
         if !self.spend(writes.len() as u64, read) {
             return writes.len();
