@@ -90,7 +90,7 @@ impl Format {
         Self::ALL.into_iter().chain([Self::Perfetto])
     }
 
-    /// Its name and description.
+    /// Its name and description, and whether growler reads and writes it.
     #[must_use]
     pub const fn info(self) -> Info {
         match self {
@@ -153,7 +153,7 @@ impl Format {
     }
 
     /// The default data model, for a history without operations to infer one from. For Jepsen's formats it is Knossos'
-    /// default.
+    /// default, `cas-register`. `None` for the JSON formats.
     #[must_use]
     pub fn model(self) -> Option<&'static str> {
         match self {
@@ -220,7 +220,8 @@ pub fn read_from(input: impl BufRead, file: &Path, format: Format) -> Result<Rea
     read_within(input, file, format, &mut Limits::NONE.whole())
 }
 
-/// Like `read_from`, but keeps only the events that `allowance` admits. JSON Lines ignore the allowance.
+/// Reads a history from uncompressed bytes, and keeps only the events that fit in the memory budget `allowance`. JSON Lines
+/// ignore the budget. `file` names the input in errors.
 fn read_within(
     mut input: impl BufRead,
     file: &Path,

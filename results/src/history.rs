@@ -40,12 +40,12 @@ const OWN: [&str; 2] = ["history.jsonl", "history.jsonl.zst"];
 /// The names of a history in a directory of Jepsen's store.
 const JEPSEN: [&str; 2] = ["history.edn", "history.txt"];
 
-/// The history that growler wrote into a directory, if there is one.
+/// The path of growler's history in a directory: `history.jsonl`, or else `history.jsonl.zst`. `None` if neither exists.
 pub(crate) fn find_own(folder: &Path) -> Option<PathBuf> {
     find(folder, &OWN)
 }
 
-/// The history in a directory, growler's own or Jepsen's.
+/// The path of the history in a directory: growler's own, or else Jepsen's `history.edn` or `history.txt`.
 fn find_in(folder: &Path) -> Option<PathBuf> {
     find_own(folder).or_else(|| find(folder, &JEPSEN))
 }

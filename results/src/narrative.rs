@@ -48,8 +48,9 @@ pub(crate) struct Step<'a> {
     pub(crate) proof: bool,
 }
 
-/// Builds an anomaly's story from the history's `operations`, which must be sorted by invocation. Returns `None` if the
-/// anomaly cites none of them.
+/// Collects the operations that an anomaly cites, and the faults of `plan` that were active during them. `operations` must be
+/// sorted by invocation. Context beyond `STEPS_MAX` operations is left out, and a fault that was never healed lasts until
+/// `run_end_ns`. Returns `None` if the anomaly cites none of `operations`.
 pub(crate) fn tell<'a>(
     anomaly: &Anomaly,
     operations: &[Operation<'a>],
@@ -85,7 +86,7 @@ impl Story<'_> {
 }
 
 impl Step<'_> {
-    /// The time of its invocation.
+    /// The time of the operation's invocation, as text in seconds: `4.100 s`.
     pub(crate) fn time(&self) -> String {
         seconds(self.op.start_ns())
     }
@@ -101,7 +102,7 @@ impl Step<'_> {
     }
 }
 
-/// `write 17`, `read → 12`, `cas 3 → 5`: the label of a bar in a diagram.
+/// A short label for an operation's bar in a diagram: `write 17`, `read 12`, `cas 3 → 5`.
 pub(crate) fn label(op: &Operation<'_>) -> String {
     if let Some(CustomCall { argument, result }) = CustomCall::of_operation(op) {
         let argument = if argument.is_null() { String::new() } else { format!(" {}", brief(argument)) };
@@ -134,7 +135,7 @@ pub(crate) fn label(op: &Operation<'_>) -> String {
     }
 }
 
-/// The source of a restore: `backup 3`, `the table as of 4.100 s`.
+/// Describes what a restore with this argument restores from: `backup 3`, `the table as of 4.100 s`.
 fn source(argument: &Value) -> String {
     match Request::from_value(argument).map(|request| request.source) {
         Some(Source::Backup(id)) => format!("backup {id}"),
@@ -143,7 +144,7 @@ fn source(argument: &Value) -> String {
     }
 }
 
-/// A short form of what a read returned: balances become their total.
+/// A short form of what a read returned, or `?` if it did not succeed. The balances of all accounts become their total.
 fn found(op: &Operation<'_>) -> String {
     let Some(value) = returned(op) else { return "?".to_owned() };
     let total = op.completion.and_then(|end| total_read(op, &end.value));
@@ -155,7 +156,8 @@ fn is_log_poll(op: &Operation<'_>) -> bool {
     op.argument().is_u64() && op.key().is_some()
 }
 
-/// The offsets that a poll of a log returned: `4 records, 3 to 9`.
+/// Describes the offsets that a poll of a log returned: `4 records, 3 to 9`, a single offset, or `nothing`. `?` if the poll did
+/// not succeed.
 fn offsets(op: &Operation<'_>) -> String {
     match returned(op).and_then(Value::as_array).map(Vec::as_slice) {
         None => "?".to_owned(),
@@ -167,7 +169,7 @@ fn offsets(op: &Operation<'_>) -> String {
     }
 }
 
-/// A short form of a value: a long list becomes its length.
+/// A value as short text for a label. Null becomes `nothing`, a long list `12 elements`, and other long JSON is truncated.
 pub(crate) fn brief(value: &Value) -> String {
     if value.is_null() {
         return "nothing".to_owned();
@@ -183,7 +185,7 @@ fn length(list: &Value) -> usize {
     list.as_array().map_or(0, Vec::len)
 }
 
-/// The sum of a map from accounts to balances.
+/// The sum of a map from accounts to balances. `None` unless `value` is a non-empty object of integers.
 pub(crate) fn total(value: &Value) -> Option<i128> {
     let balances = value.as_object().filter(|balances| !balances.is_empty())?;
     balances.values().map(|balance| balance.as_i64().map(i128::from)).sum()
@@ -200,7 +202,7 @@ fn transfer(value: &Value) -> Option<(i64, &str, &str)> {
     Some((value.get("amount")?.as_i64()?, value.get("from")?.as_str()?, value.get("to")?.as_str()?))
 }
 
-/// Writes the phrases of a sentence.
+/// Formats the parts of the sentence that describes an operation, with a limit on the length of values.
 #[derive(Clone, Copy)]
 struct Phrases {
     /// Each value and name is truncated to this length.
@@ -208,7 +210,7 @@ struct Phrases {
 }
 
 impl Phrases {
-    /// The invocation: `wrote 17 to k7`.
+    /// Describes what the operation requested: `wrote 17 to k7`.
     fn action(self, op: &Operation<'_>) -> String {
         let key = op.invocation.key.as_ref().map(|key| clip(&key.to_string(), self.chars_max));
         let on = |preposition: &str| key.as_ref().map(|k| format!("{preposition}{k}")).unwrap_or_default();
@@ -249,7 +251,7 @@ impl Phrases {
         }
     }
 
-    /// The outcome: `ok after 3.1 ms`.
+    /// Describes the operation's outcome, with its latency and any result or error: `ok after 3.1 ms`.
     fn completion(self, op: &Operation<'_>) -> String {
         let Some(end) = op.completion else {
             return "no response, so it may have been applied".to_owned();
@@ -312,6 +314,7 @@ impl Phrases {
     }
 
     /// A value as JSON, with spaces at which a list can wrap. Balances are listed in the natural order of their accounts.
+    /// The text is truncated to `chars_max`.
     fn value(self, value: &Value) -> String {
         let text = match value {
             Value::Array(items) => {
@@ -337,7 +340,8 @@ pub(crate) fn returned<'h>(op: &Operation<'h>) -> Option<&'h Value> {
     op.result().filter(|_| op.outcome() == Outcome::Ok)
 }
 
-/// Describes a fault and its period: `partition of n1 (client links only), from 11.400 s to 14.000 s`.
+/// Describes a fault and its period: `partition of n1 (client links only), from 11.400 s to 14.000 s`. One that was
+/// never healed ends at `run_end_ns`.
 pub(crate) fn fault_sentence(fault: &FaultEntry, run_end_ns: u64) -> String {
     let of = if fault.targets.is_empty() {
         String::new()

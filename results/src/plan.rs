@@ -22,7 +22,7 @@ use serde_json::Value;
 use self::facts::FaultFacts;
 use crate::history::timestamp;
 
-/// `plan.json`.
+/// The contents of `plan.json`: a run's fault schedule, with the outcome of each fault.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct PlanFile {
     /// The seed that the schedule came from.
@@ -86,12 +86,12 @@ impl FaultOutcome {
     }
 }
 
-/// The kind of an annotation from `growler mark`.
+/// The value of `FaultEntry::fault` for an entry that is a user's annotation from `growler mark`, not an injected fault.
 pub const TOLD: &str = "told";
 
 impl PlanFile {
-    /// The number of faults that took effect, the number of all faults, and the kinds that took effect, each with its
-    /// [reach](FaultEntry::reach). Annotations do not count.
+    /// The number of faults that took effect, the number of all faults, and the sorted kinds that took effect. A kind ends in
+    /// ` (client links only)` if none of those faults affected anything else. Annotations from `growler mark` do not count.
     #[must_use]
     pub fn took_effect(&self) -> (usize, usize, Vec<String>) {
         let own = || self.faults.iter().filter(|fault| fault.fault != TOLD);
@@ -116,12 +116,12 @@ impl FaultEntry {
         FaultFacts::of(&self.fault, &self.detail, &self.evidence)
     }
 
-    /// Whether growler tried it, and has no evidence of its effect.
+    /// Whether growler tried to inject the fault, and has no evidence of its effect. False for an annotation from `growler mark`.
     pub(crate) fn is_unconfirmed(&self) -> bool {
         self.outcome == Some(FaultOutcome::Indeterminate) && self.fault != TOLD
     }
 
-    /// Whether the run ended before it was due.
+    /// Whether the fault was skipped because the run ended before it was due.
     #[must_use]
     pub fn is_unreached(&self) -> bool {
         // Plans of 32d22bc and earlier have only the reason.
@@ -189,7 +189,8 @@ impl FaultEntry {
     }
 
     /// The period in which operations could test the fault, or `None` if it was never active. If its effect outlasts its heal, as
-    /// a restart's does, the period extends at least to the first client invocation after its start.
+    /// a restart's does, the period extends at least to the first client invocation in `events` after its start. Times are ns
+    /// since the run began; a fault that was never healed ends at `u64::MAX`.
     pub(crate) fn tested_window(&self, events: &[Event]) -> Option<(u64, u64)> {
         let (start, end) = self.window(u64::MAX)?;
         if !self.facts().outlasts_heal {
@@ -201,7 +202,7 @@ impl FaultEntry {
         Some((start, next.map_or(end, |next| next.max(end))))
     }
 
-    /// Whether it was active at any time in the closed interval.
+    /// Whether the fault was active at any time in `from_ns..=to_ns`. One that was never healed ends at `run_end_ns`.
     #[must_use]
     pub fn overlaps(&self, from_ns: u64, to_ns: u64, run_end_ns: u64) -> bool {
         self.window(run_end_ns).is_some_and(|(start, end)| start <= to_ns && end >= from_ns)

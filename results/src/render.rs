@@ -23,7 +23,8 @@ pub fn show(run: &RunFolder, history: &History<'_>, step_summary: Option<&Path>)
 }
 
 impl Recording {
-    /// Like [`show`], for a recorded history of any length. `results` are those of the same run.
+    /// Writes the run's reports like [`show`], for a recorded history of any length, and returns the errors. `results` are those
+    /// of the same run.
     #[must_use]
     pub fn show(&self, run: &RunFolder, results: &Results, step_summary: Option<&Path>) -> Vec<ReportError> {
         with_shown(self, run.path(), Some(results), |history, abridged, _| {

@@ -92,7 +92,8 @@ pub fn build(run: &RunFolder) -> Result<PathBuf, ReportError> {
 }
 
 impl Reading<'_> {
-    /// Like [`build`], but reads the history within the limits of this `Reading`.
+    /// Builds the run's `index.html` like [`build`] and returns its path, but reads the history within the memory limits of
+    /// `self`.
     ///
     /// # Errors
     /// The same as `build`.
@@ -103,7 +104,7 @@ impl Reading<'_> {
     }
 }
 
-/// Like [`build`], from contents that were already read.
+/// Writes the run's `index.html` like [`build`] and returns its path, from `contents`, the run's files as already read.
 pub(crate) fn build_from(
     contents: &Contents<'_>,
     summary: &Summary,
@@ -125,7 +126,7 @@ pub fn page_of(file: &Path, history: &History<'_>, results: &Results, to: &Path)
 }
 
 impl Recording {
-    /// Like [`page_of`], for a recorded history of any length.
+    /// Writes to `to` the report of the history `file` like [`page_of`], from this recording of it, which may have any length.
     ///
     /// # Errors
     /// The same as `page_of`.
@@ -172,7 +173,8 @@ fn write_page(
     Ok(replace_file(to, page.as_bytes())?)
 }
 
-/// Renders the page. `folder` is the run's path, for the commands that it shows. `started` is the wall-clock time at 0 s.
+/// Returns the report's HTML. `folder` is the run's path, for the commands that it shows. `started` is the wall-clock time at
+/// 0 s.
 fn render(
     contents: &Contents<'_>,
     summary: &Summary,
@@ -231,8 +233,8 @@ fn render(
     render_page(&[&TEMPLATES[..], &diagram::TEMPLATES].concat(), summary, page)
 }
 
-/// Renders an `index.html` from the first of `templates`. It may include the shared templates that show `summary` and
-/// its comparison with the baseline.
+/// Returns the HTML of the first of `templates`, each a name and a source. Its variables are `data`, `summary` and the verdict's
+/// `sign`. It may include the shared templates that show `summary` and its comparison with the baseline.
 pub(crate) fn render_page(
     templates: &[(&'static str, &'static str)],
     summary: &Summary,
@@ -246,8 +248,8 @@ pub(crate) fn render_page(
     render_template("index.html", &[templates, &summary::TEMPLATES, &[baseline::TEMPLATE]].concat(), head)
 }
 
-/// Renders the first of `templates`, which may include the others. Names must end in `.html`, which turns on escaping.
-/// `what` names the output in errors.
+/// Renders the first of `templates`, each a name and a source, with the variables in `data`. It may include the others. Names
+/// must end in `.html`, which turns on escaping. `what` names the output in errors.
 pub(crate) fn render_template(
     what: &'static str,
     templates: &[(&'static str, &'static str)],

@@ -96,8 +96,8 @@ pub enum RunError {
 }
 
 impl RunError {
-    /// The verdict of a command that ends with this error: `environment` for an I/O error, `usage` for a missing or invalid
-    /// input.
+    /// The verdict of a command that ends with this error: `usage` for a missing file or invalid input, `environment` for any
+    /// other I/O error.
     #[must_use]
     pub fn verdict(&self) -> Verdict {
         match self {
@@ -176,7 +176,7 @@ impl RunFolder {
         })
     }
 
-    /// The test's description: options, seed, versions, timings.
+    /// The path of the test's description: options, seed, versions, timings.
     #[must_use]
     pub fn test_json(&self) -> PathBuf {
         self.path.join("test.json")
@@ -188,43 +188,43 @@ impl RunFolder {
         self.path.join("history.jsonl")
     }
 
-    /// The history that exists: `history.jsonl`, or else `history.jsonl.zst`.
+    /// The path of the history that exists: `history.jsonl`, or else `history.jsonl.zst`. `None` if neither does.
     #[must_use]
     pub fn find_history(&self) -> Option<PathBuf> {
         crate::history::find_own(&self.path)
     }
 
-    /// The verdict.
+    /// The path of the file with the verdict and the findings.
     #[must_use]
     pub fn results_json(&self) -> PathBuf {
         self.path.join("results.json")
     }
 
-    /// The requests and responses of the findings.
+    /// The path of the file with the requests and responses of the findings.
     #[must_use]
     pub fn exchanges_json(&self) -> PathBuf {
         self.path.join("exchanges.json")
     }
 
-    /// The faults.
+    /// The path of the file with the run's fault plan.
     #[must_use]
     pub fn plan_json(&self) -> PathBuf {
         self.path.join("plan.json")
     }
 
-    /// The report.
+    /// The path of the HTML report.
     #[must_use]
     pub fn index_html(&self) -> PathBuf {
         self.path.join("index.html")
     }
 
-    /// The verdict as JUnit XML.
+    /// The path of the verdict as JUnit XML.
     #[must_use]
     pub fn junit_xml(&self) -> PathBuf {
         self.path.join("junit.xml")
     }
 
-    /// The verdict in Markdown.
+    /// The path of the verdict in Markdown.
     #[must_use]
     pub fn summary_md(&self) -> PathBuf {
         self.path.join("summary.md")
@@ -258,7 +258,7 @@ impl RunFolder {
         replace_file(path, bytes)
     }
 
-    /// Reads a JSON file of the run: see [`read_json`].
+    /// Reads a JSON file of the run with [`read_json`]. `None` if it does not exist.
     ///
     /// # Errors
     /// Those of [`read_json`].
@@ -292,13 +292,14 @@ pub fn read_json<T: DeserializeOwned>(path: &Path) -> Result<Option<T>, RunError
     serde_json::from_slice(bytes).map(Some).map_err(|e| malformed(e.to_string()))
 }
 
-/// The longest path that a file system accepts.
+/// The length of the longest path that a file system accepts.
 const PATH_BYTES_MAX: u64 = 4096;
 
 /// The size limit of a run's JSON files.
 const JSON_BYTES_MAX: u64 = 32 << 20;
 
-/// Checks that the parsed JSON would stay within the memory limits. JSON inside strings does not count.
+/// Checks, without parsing `json`, that its objects and elements would stay within the memory limits. Text inside strings is
+/// not counted as objects or elements.
 fn check_room(json: &[u8]) -> Result<(), Full> {
     let mut room = Room::default();
     room.read(json.len());
@@ -316,7 +317,8 @@ fn check_room(json: &[u8]) -> Result<(), Full> {
     Ok(())
 }
 
-/// Resolves symbolic links. A relative path stays relative if it is below the current directory.
+/// Returns `path` with its symbolic links resolved, or unchanged if that fails. A relative path stays relative if it is below
+/// the current directory. An empty path means `.`.
 pub(crate) fn real(path: &Path) -> PathBuf {
     let path = if path.as_os_str().is_empty() { Path::new(".") } else { path };
     let Ok(real) = path.canonicalize() else { return path.to_owned() };
@@ -329,7 +331,8 @@ pub(crate) fn real(path: &Path) -> PathBuf {
     }
 }
 
-/// Creates a new `<out>/<name>/<start time>/`, and points `<out>/latest` at it.
+/// Creates a new `<out>/<name>/<start time>/`, points `<out>/latest` at it, and returns its path. If that name is taken, a
+/// suffix is added: `-02`, `-03`, and so on.
 pub(crate) fn create_folder(out: &Path, name: &str, started: jiff::Timestamp) -> Result<PathBuf, RunError> {
     let name = folder_name(name)?;
     let tests = out.join(&name);
@@ -392,8 +395,8 @@ pub(crate) fn replace_file(path: &Path, bytes: &[u8]) -> Result<(), RunError> {
     })
 }
 
-/// Creates a temporary entry next to `path`, to be renamed to it. `make` must fail if its path exists; the next name is then
-/// tried.
+/// Creates a temporary entry next to `path`, to be renamed to it, and returns its path with the result of `make`. `make`
+/// creates the entry and must fail if its path exists; the next name is then tried.
 ///
 /// # Errors
 /// Those of `make`, except `AlreadyExists`.

@@ -11,7 +11,8 @@ use nix::libc::{O_NOFOLLOW, O_NONBLOCK};
 
 const ENTRIES_MAX: usize = 10_000;
 
-/// Opens a regular file inside `directory`. Reading a FIFO or a device may never end.
+/// Opens a file for reading. Fails if it resolves to a path outside `directory`, or is not a regular file: reading a FIFO or
+/// a device may never end.
 pub(crate) fn open(directory: &Path, relative: impl AsRef<Path>) -> io::Result<File> {
     let path = inside(directory, relative.as_ref())?;
     if !path.metadata()?.is_file() {
@@ -20,7 +21,7 @@ pub(crate) fn open(directory: &Path, relative: impl AsRef<Path>) -> io::Result<F
     File::options().read(true).custom_flags(O_NOFOLLOW | O_NONBLOCK).open(path)
 }
 
-/// The names in a subdirectory, with `n2` before `n10`.
+/// Up to `ENTRIES_MAX` of the names in a subdirectory, sorted by length and then by name, so that `n2` precedes `n10`.
 pub(crate) fn list(directory: &Path, relative: &str) -> io::Result<Vec<OsString>> {
     let entries = inside(directory, relative.as_ref())?.read_dir()?.take(ENTRIES_MAX);
     let mut names = entries.map(|entry| Ok(entry?.file_name())).collect::<io::Result<Vec<_>>>()?;
@@ -28,7 +29,8 @@ pub(crate) fn list(directory: &Path, relative: &str) -> io::Result<Vec<OsString>
     Ok(names)
 }
 
-/// Resolves a path that must stay inside `directory`, so that a symbolic link cannot bring another file into a report.
+/// The canonical path of `relative` in `directory`. Fails if it does not exist or is outside `directory`, so that a symbolic
+/// link cannot bring another file into a report.
 pub(crate) fn inside(directory: &Path, relative: &Path) -> io::Result<PathBuf> {
     let path = directory.join(relative).canonicalize()?;
     if !path.starts_with(directory.canonicalize()?) {

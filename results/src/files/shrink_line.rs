@@ -6,8 +6,8 @@ use super::contents::Contents;
 use super::test_file::command_line;
 
 impl Contents<'_> {
-    /// The command that shrinks the run to this anomaly. `None` for a bare history or a watch, which cannot be repeated, and for
-    /// the workload `api`, which shrinks its own findings.
+    /// The command that shrinks the run in `folder` to this anomaly. `None` if the run cannot be repeated (it has no recorded
+    /// command or fault plan, or is a window of `growler watch`), and for the workload `api`, which shrinks its own findings.
     pub(crate) fn shrink_line(&self, folder: &str, anomaly: &str) -> Option<String> {
         let test = self.test.as_ref().filter(|test| test.window.is_none() && !test.command.is_empty())?;
         if self.plan.is_none() || self.model().is_some_and(|model| ModelKind::of(model).is_api()) {

@@ -206,7 +206,7 @@ pub struct Pacing {
 }
 
 impl Pacing {
-    /// Stores the percentiles of these timer delays, ns.
+    /// Creates a `Pacing` with only the percentiles of these delays of growler's periodic timer, ns.
     #[must_use]
     pub fn with_delays(mut delays_ns: Vec<u64>) -> Self {
         delays_ns.sort_unstable();
@@ -215,13 +215,14 @@ impl Pacing {
         Self { delays_ns: Metric::ALL.iter().filter_map(rank).collect_tree(), ..Self::default() }
     }
 
-    /// Adds the percentiles of the timer delays outside surges, ns.
+    /// Adds the percentiles of `delays_ns`, the timer delays that were measured outside load surges.
     #[must_use]
     pub fn with_calm_delays(self, delays_ns: Vec<u64>) -> Self {
         Self { calm_delays_ns: Self::with_delays(delays_ns).delays_ns, ..self }
     }
 
-    /// A copy with only the timer delays outside surges, because growler is expected to run late during a surge.
+    /// A `Pacing` with only the timer delays outside load surges, or all delays if those were not recorded. Growler is expected
+    /// to run late during a surge.
     pub(crate) fn outside_surges(&self) -> Self {
         let delays_ns = if self.calm_delays_ns.is_empty() { &self.delays_ns } else { &self.calm_delays_ns };
         Self { delays_ns: delays_ns.clone(), ..Self::default() }
@@ -309,7 +310,7 @@ pub struct Recovery {
 }
 
 impl Recovery {
-    /// Whether the recovery missed its deadline. False if the measurement ended before the deadline.
+    /// Whether the system recovered after the deadline, or never. False if the measurement ended before the deadline.
     #[must_use]
     pub fn missed(&self) -> bool {
         match (self.recovered_ns, self.cut_short_ns) {
@@ -381,7 +382,7 @@ impl TestFile {
         Expectations { allow: self.values_of("allow"), expect: self.values_of("expect") }
     }
 
-    /// The values of a repeatable option.
+    /// The string values that the run had for this option, which is named without dashes. Empty if it has none.
     #[must_use]
     pub fn values_of(&self, option: &str) -> Vec<String> {
         match self.options.get(option) {
@@ -392,7 +393,7 @@ impl TestFile {
     }
 }
 
-/// Recorded arguments without those that belong to one invocation: where and how it wrote its output. The `--out` of a
+/// Returns `arguments` without `--out` and its value, `--json` and `--resume`, so that they can be run again. The `--out` of a
 /// suite's run is inside the suite's directory, and `--resume` would continue the old suite.
 #[must_use]
 pub fn without_output(arguments: &[String]) -> Vec<String> {
@@ -424,7 +425,8 @@ pub fn command_line(arguments: &[String]) -> String {
 #[doc(hidden)]
 pub static PROGRAM: std::sync::OnceLock<String> = std::sync::OnceLock::new();
 
-/// The command that checks a run again. `None` if the run has a custom model, and its program accepts no commands.
+/// The command that checks the run in `folder` again: `growler check`, or the `check` of the user's program if the run has
+/// that program's custom model. `None` if that program accepts no commands.
 pub(crate) fn check_line(test: Option<&TestFile>, folder: &str) -> Option<String> {
     let of_program = test.filter(|test| test.program.is_some() && ModelKind::of(&test.model).is_custom());
     let program = of_program.map_or(Some("growler"), TestFile::program)?;

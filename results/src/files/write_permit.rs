@@ -1,4 +1,4 @@
-//! Stops an abandoned thread from overwriting the result files that were written after it was abandoned.
+//! Stops an abandoned thread, one that growler no longer waits for, from overwriting result files that were written since.
 
 use std::cell::RefCell;
 use std::io;

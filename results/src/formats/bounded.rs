@@ -19,16 +19,16 @@ use crate::files::recording::{Intake, Reading, Recording, RecordingError};
 use crate::history::limits::Limits;
 use crate::history::{Contradiction, Order, ReadError, ReadHistory, Times, read_blocks, skip_bom};
 
-/// How the events of a file are to be understood.
+/// The options that control how a history file is read.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Interpretation {
-    /// `--format`.
+    /// `--format`: the file's format. `None` detects it.
     pub format: Option<Format>,
-    /// `--order`.
+    /// `--order`: whether lines or timestamps give the real-time order.
     pub order: Option<Order>,
-    /// `--all-reads`.
+    /// `--all-reads`: whether to ignore the events' `consistency`, so that eventually consistent reads are checked too.
     pub all_reads: bool,
-    /// Whether it may be a history of Maelstrom's `broadcast`.
+    /// Whether a history of Maelstrom's `broadcast` is converted to that of a set.
     pub may_be_set: bool,
 }
 
@@ -105,7 +105,7 @@ struct Importer<'a> {
     intake: Intake<'a>,
 }
 
-/// The state of a history that is being streamed.
+/// The state that is kept between the blocks of a streamed history: the check of its timestamps, and the process numbers.
 struct Stream {
     times: Times,
     /// The number assigned to each process. `None` if no process has a name, so that none is renumbered.
@@ -113,8 +113,8 @@ struct Stream {
 }
 
 impl Importer<'_> {
-    /// Reads JSON Lines. Events are held in memory while the history is short. After that they are streamed to the intake if
-    /// possible, and otherwise held for as long as they fit.
+    /// Reads JSON Lines. Events are held in memory while the history is short. After that they are streamed into the recording
+    /// if possible, and otherwise held for as long as they fit. `file` names the input in errors.
     fn read_lines(mut self, file: &Path, mut text: impl BufRead) -> Result<Imported, RecordingError> {
         let limits = self.reading.limits;
         let mut short = limits.short();
@@ -223,8 +223,8 @@ impl Importer<'_> {
     }
 }
 
-/// Sorts the events by time and drops the later half. Returns the time of the first dropped event. Later lines with that time
-/// would sort after it, so the caller must drop them too.
+/// Sorts the events by time and drops the later half. Returns the time of the first dropped event, or 0 without events. Later
+/// lines with that time would sort after it, so the caller must drop them too.
 fn keep_earlier_half(events: &mut Vec<Event>) -> u64 {
     events.sort_unstable_by_key(|event| (event.time, event.index));
     events.drain(events.len() / 2..).next().map_or(0, |event| event.time)

@@ -9,8 +9,8 @@ use growler_checker::history::{Event, Process};
 
 use crate::history::ReadHistory;
 
-/// Renames `broadcast` to `add`, if the clients call only that and `read`. If it renamed anything, it returns the consistency
-/// model that Maelstrom requires.
+/// Renames `broadcast` to `add`, if the clients call only that and `read`. If it renamed anything, it adds a warning to the
+/// history and returns `eventual`, the consistency model that Maelstrom requires.
 pub fn broadcast_as_set(history: &mut ReadHistory) -> Option<&'static str> {
     let is_client = |event: &Event| event.process != Process::Nemesis;
     let calls = || history.events.iter().filter(|event| is_client(event));

@@ -19,7 +19,7 @@ use crate::history::{ReadHistory, timestamp};
 #[derive(Debug, Default)]
 pub(super) struct Collector {
     history: ReadHistory,
-    /// The first line of each event. 32 bits suffice for a file that fits in memory.
+    /// The line number at which each event begins. 32 bits suffice for a file that fits in memory.
     lines: Vec<u32>,
     /// Whether the file numbers its events, once one is read.
     has_indexes: Option<bool>,
@@ -60,12 +60,13 @@ pub(super) struct OptionalFields {
 }
 
 impl Collector {
-    /// For a format that has only the process, type, function, value and error of an event.
+    /// Creates a collector for a format that has only the process, type, function, value and error of an event.
     pub(super) fn without_fields() -> Self {
         Self { omits_fields: true, ..Self::default() }
     }
 
-    /// Adds the next event of the file if `allowance` has room, and otherwise records in `allowance` that it was skipped.
+    /// Adds the next event of the file like `push` if the memory budget `allowance` has room, and otherwise records in
+    /// `allowance` that it was skipped.
     pub(super) fn push_within(
         &mut self,
         allowance: &mut Allowance,
@@ -80,7 +81,8 @@ impl Collector {
         Ok(())
     }
 
-    /// Adds the next event of the file.
+    /// Adds the next event of the file, which begins at `at`, and sets its index, time and process from `optional`. Fails if its
+    /// index does not increase, its time is out of range, or only some events have an index or a process.
     pub(super) fn push(
         &mut self,
         mut event: Event,
@@ -113,7 +115,8 @@ impl Collector {
         Ok(())
     }
 
-    /// Sets an event's process. If the history has no processes, each operation gets its own.
+    /// Sets an event's process to `who`; a named one is only noted, and numbered at the end. If the history has no processes,
+    /// each operation gets its own. Fails if only some events have a process.
     fn name_process(
         &mut self,
         event: &mut Event,
@@ -170,7 +173,9 @@ impl Collector {
         self.history.warnings.push(warning);
     }
 
-    /// Validates the history and returns it.
+    /// Numbers the named processes and returns the history. Unless it has only completions, this also renames transactions to
+    /// `txn`, splits `[key value]` pairs, checks the pairing of events, and converts a Kafka history to operations on logs. Each
+    /// conversion adds a warning.
     pub(super) fn finish(mut self) -> Result<ReadHistory, ParseError> {
         self.number_named_processes();
         let only_completions = has_only_completions(&self.history.events);
@@ -220,7 +225,7 @@ impl Collector {
     }
 
     /// Gives the named clients the numbers after the highest one in use. A name that has only `:info` events, none of them a
-    /// transaction, invokes nothing and is treated as a nemesis.
+    /// transaction, invokes nothing and is treated as a nemesis. Adds warnings that list both kinds of names.
     fn number_named_processes(&mut self) {
         let events = &mut self.history.events;
         let mut given: Vec<Option<u64>> = vec![None; self.names.len()];
@@ -297,7 +302,9 @@ struct AnonymousOperations {
 }
 
 impl AnonymousOperations {
-    /// A new process for an invocation. For a completion, the process of the only open operation that matches it.
+    /// Returns a new process for an invocation, or for a transaction's completion if no invocation has been seen. For any other
+    /// completion, closes the open operation that matches it and returns its process. Fails unless exactly one matches, or if
+    /// too many are open.
     fn process_of(&mut self, event: &Event) -> Result<u64, String> {
         if event.kind == EventType::Invoke {
             if self.open.len() == OPEN_MAX {
@@ -334,7 +341,7 @@ impl AnonymousOperations {
 }
 
 /// Numbers the processes that a JSON history names with strings, as the collector does for EDN. The parser has replaced each name
-/// with a hash. They get the numbers after the highest one in use.
+/// with a hash. They get the numbers after the highest one in use, and a warning says so.
 pub(super) fn number_json_names(mut history: ReadHistory) -> ReadHistory {
     if !history.events.iter().any(|event| event.process.is_named()) {
         return history;

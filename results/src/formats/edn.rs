@@ -31,7 +31,7 @@ impl Position {
     pub(super) const START: Self = Self { line: 1, column: 1 };
 }
 
-/// A form, and where it began.
+/// A form, which is one parsed EDN value, and where it began.
 #[derive(Debug, Clone, PartialEq)]
 pub(super) struct Form {
     pub(super) at: Position,
@@ -69,7 +69,7 @@ impl Form {
 }
 
 impl Node {
-    /// A description for error messages.
+    /// Describes this value for error messages: `the string "a"`, `a map`.
     pub(super) fn describe(&self) -> String {
         match self {
             Self::Nil => "nil".to_owned(),

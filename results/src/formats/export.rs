@@ -95,7 +95,7 @@ fn written() -> String {
     names.collect::<Vec<_>>().join(", ")
 }
 
-/// Writes `events` to `out`.
+/// Writes `events` to `out` in the format of `options`, only those of one key if it names one. Returns how many were written.
 ///
 /// # Errors
 /// [`ExportError`] when the options do not fit the history, or writing fails.
@@ -107,7 +107,8 @@ pub fn export(
     export_annotated(events, &Annotations::default(), options, out)
 }
 
-/// Like [`export`], and adds a run's `annotations` if the format is [`Format::Perfetto`].
+/// Writes `events` to `out` like [`export`]. If the format is [`Format::Perfetto`], it adds `annotations`: a run's findings,
+/// faults and leaders.
 ///
 /// # Errors
 /// Those of [`export`].

@@ -19,7 +19,8 @@ use growler_checker::history::{Event, EventType, Key, Names, Process};
 use growler_checker::internal::is_request;
 use serde_json::Value;
 
-/// Moves keys out of values, if the history is one of independent objects. Returns whether it is.
+/// Splits each `[key value]` into the event's key and value, if the history is one of independent objects. Returns whether
+/// it is.
 pub(super) fn split(events: &mut [Event]) -> bool {
     if !recognised(events) {
         return false;
@@ -86,7 +87,8 @@ fn recognised(events: &[Event]) -> bool {
     certain
 }
 
-/// Reads `[key value]`.
+/// The key and the value of `[key value]`, with a string key interned in `names`. `None` unless `value` is a pair whose key
+/// is a string or an integer.
 fn pair_of<'v>(value: &'v Value, names: &mut Names) -> Option<(Key, &'v Value)> {
     let [key, value] = value.as_array()?.as_slice() else { return None };
     let key = match key {

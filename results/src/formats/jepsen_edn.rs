@@ -41,7 +41,7 @@ pub(super) enum Dialect {
 }
 
 impl Dialect {
-    /// Rejects an operation that this dialect lacks.
+    /// Fails, at position `at`, if the dialect is `KeyValue` and a client's event is not a `get`, `put` or `append` with a key.
     fn admit(self, event: &Event, optional: &OptionalFields, at: Position) -> Result<(), ParseError> {
         if self == Self::Jepsen
             || optional.process == Some(ProcessId::Nemesis)
@@ -61,7 +61,8 @@ impl Dialect {
 /// The number of events after which the total is estimated, in order to reserve memory.
 const SAMPLE: usize = 4_096;
 
-/// Reads a history to its end, and keeps the events that `allowance` admits. `size` is the number of bytes expected, or 0.
+/// Reads a history to its end, and keeps the events that fit in the memory budget `allowance`. `size` is the number of bytes
+/// expected, or 0. A truncated last line is only a warning if an event precedes it.
 pub(super) fn read(
     input: impl Read,
     size: u64,
@@ -171,7 +172,7 @@ impl Fields {
     }
 }
 
-/// Converts a map to an event, and the fields that the collector fills in.
+/// Converts an EDN map to an event. Its index, time and process are not set, but returned separately for the `Collector`.
 fn event_of(form: Form, words: &mut Converter) -> Result<(Event, OptionalFields), ParseError> {
     let at = form.at;
     let fields = Fields::of(form)?;
@@ -236,7 +237,8 @@ pub(super) fn process_of(form: &Form) -> Result<ProcessId, ParseError> {
 const NO_TYPE: &str =
     "this operation has no :type; if this is not a history, look for the history.edn beside this file";
 
-/// `:invoke`, `:ok`, `:fail` or `:info`.
+/// Parses an event's `:type`: `:invoke`, `:ok`, `:fail` or `:info`. If `form` is `None`, fails at `operation`, the event's
+/// position.
 pub(super) fn kind_of(form: Option<&Form>, operation: Position) -> Result<EventType, ParseError> {
     let Some(form) = form else { return Err(ParseError::new(operation, NO_TYPE)) };
     match name_of(form) {
@@ -248,7 +250,8 @@ pub(super) fn kind_of(form: Option<&Form>, operation: Position) -> Result<EventT
     }
 }
 
-/// The name of a function. A nemesis may use any form, because its events are only shown.
+/// The function name in an event's `:f`. A client's must be a keyword, string or symbol. Any other form of a nemesis becomes
+/// JSON text, because its events are only shown.
 pub(super) fn function_of(form: &Form, is_client: bool, words: &mut Converter) -> Result<String, ParseError> {
     match name_of(form) {
         Some(name) => Ok(name.to_owned()),
@@ -257,7 +260,8 @@ pub(super) fn function_of(form: &Form, is_client: bool, words: &mut Converter) -
     }
 }
 
-/// An operation's error, in a form that no check interprets.
+/// Converts an event's `:error` to JSON that no check interprets: `condition-failed`, and anything that is neither a string
+/// nor an array, is wrapped in an array.
 pub(super) fn error_of(form: Form, words: &mut Converter) -> Result<Value, ParseError> {
     Ok(match words.plain(form)? {
         Value::String(text) if text != "condition-failed" => Value::String(text),
@@ -298,7 +302,7 @@ fn key_of(form: Form, words: &mut Converter) -> Result<Key, ParseError> {
     }
 }
 
-/// Whether a value is a list of steps such as `[:append 1 2]`.
+/// Whether a value looks like a transaction: its first element is a list that starts with a keyword, such as `[:append 1 2]`.
 fn has_steps(form: &Form) -> bool {
     let items = |form: &Form| match &form.node {
         Node::Vector(items) | Node::List(items) => items.first().cloned(),

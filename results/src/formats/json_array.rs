@@ -107,7 +107,8 @@ impl Splitter {
     }
 }
 
-/// An array's first object and the offset of the comma after it, if another object follows.
+/// The text of a JSON array's first object, and the offset in `array` of the comma after it. `None` unless another object
+/// follows.
 fn first_element(array: &[u8]) -> Option<(&[u8], usize)> {
     fn skip_blank(text: &[u8]) -> &[u8] {
         &text[text.iter().take_while(|byte| matches!(byte, b' ' | b'\n' | b'\r' | b'\t')).count()..]
@@ -124,7 +125,7 @@ fn first_element(array: &[u8]) -> Option<(&[u8], usize)> {
     skip_blank(after.strip_prefix(b",")?).starts_with(b"{").then_some((element, array.len() - after.len()))
 }
 
-/// Fills in the event's index and time, given the events before it.
+/// Fills in the event's index and time if it lacks them, given the events before it. Fails if its index does not increase.
 fn placed(mut event: Event, before: &[Event]) -> Result<Event, String> {
     place(std::slice::from_mut(&mut event), before.last()).map_err(|(_, reason)| reason)?;
     Ok(event)
@@ -139,7 +140,8 @@ struct Progress {
     bytes: Cell<usize>,
 }
 
-/// Tracks the parser's progress. This is exact, because the parser reads one byte at a time and does not read ahead.
+/// A reader that counts lines and bytes in a `Progress`, and fails when an element exceeds `EVENT_BYTES_MAX`. The counts are
+/// exact, because the parser reads one byte at a time and does not read ahead.
 struct ProgressReader<'p, R> {
     input: R,
     place: &'p Progress,
@@ -158,7 +160,7 @@ impl<R: BufRead> Read for ProgressReader<'_, R> {
     }
 }
 
-/// The elements of the array, to be read into `events`.
+/// A serde visitor that parses the array's elements, and appends to `events` those that fit in the memory budget `allowance`.
 struct Elements<'e> {
     place: &'e Progress,
     allowance: &'e mut Allowance,

@@ -20,7 +20,8 @@ pub(super) fn is_recognised(operations: &[Operation<'_>]) -> bool {
 }
 
 /// Translates the history, and returns the new events and a warning that says what changed. `rewinds` has the positions of the
-/// events that seek to the beginning, or is `None` if the format does not record that.
+/// events that seek to the beginning, or is `None` if the format does not record that; they are then inferred. An error has
+/// the position of a malformed event and the reason.
 pub(super) fn as_logs(
     events: &[Event],
     operations: &[Operation<'_>],

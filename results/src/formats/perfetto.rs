@@ -62,7 +62,7 @@ impl Clock {
     }
 }
 
-/// Streams the trace. `operations` are those of `events`; with `key`, findings on other keys are left out.
+/// Writes the trace to `out`. `operations` are those of `events`; with `key`, findings on other keys are left out.
 pub(super) fn write(
     events: &[Event],
     operations: &[Operation<'_>],
@@ -141,7 +141,8 @@ fn fields(event: &Event) -> io::Result<Map<String, Value>> {
     Ok(fields)
 }
 
-/// Turns nested values and null into text: Perfetto would show a row for each element, and none for null.
+/// Prepares fields as a trace event's `args`. Nested values and null become text, because Perfetto would show a row for each
+/// element and none for null. All text is truncated to `ARGUMENT_CHARS_MAX`.
 fn arguments(mut fields: Map<String, Value>) -> Map<String, Value> {
     for value in fields.values_mut() {
         match value {
@@ -153,7 +154,7 @@ fn arguments(mut fields: Map<String, Value>) -> Map<String, Value> {
     fields
 }
 
-/// A counter of completions per second for each outcome.
+/// Writes a counter of completions per second for each outcome, from 0 to `end_ns`. Writes nothing if the history has no times.
 fn throughput(
     writer: &mut Writer<'_>,
     operations: &[Operation<'_>],

@@ -108,7 +108,8 @@ const NO_LINE: &str = "no log line such as `INFO  jepsen.util - 0 :invoke :read 
 /// The types of events, which follow the process.
 pub(super) const TYPES: [&[u8]; 4] = [b":invoke", b":ok", b":fail", b":info"];
 
-/// Skips a line that is not from Jepsen's logger. One that looks like an operation is an error, because none may be dropped.
+/// Returns `Ok(None)` for a line that was not recognised as an operation, so that it is skipped. Fails if the line still looks
+/// like one (`:invoke`, `:ok` or `:fail` followed by a keyword), because no operation may be dropped.
 fn skip_other_line<T>(line: &[u8], at: Position) -> Result<Option<T>, ParseError> {
     // An `:info` may belong to a nemesis, and a type that no function follows is ordinary text.
     let words: Vec<&[u8]> = line.split(u8::is_ascii_whitespace).filter(|word| !word.is_empty()).collect();
@@ -123,7 +124,8 @@ fn skip_other_line<T>(line: &[u8], at: Position) -> Result<Option<T>, ParseError
     Ok(None)
 }
 
-/// Parses the event in `after`, and its process. `before` is the line's prefix.
+/// Parses the event in `after`, the rest of the line at `at`, and returns it with its process. `before` is the start of the
+/// line, and only determines the columns in errors.
 fn event_of(
     (before, after): (&[u8], &[u8]),
     at: Position,
@@ -158,8 +160,8 @@ fn event_of(
     Ok((event, who))
 }
 
-/// Parses the error after the value: a form, or an exception's message. Such a message needs a tab before it, unless the
-/// type is `:info` or `:fail`.
+/// Parses the error field, which follows the value: one EDN form, or free text such as an exception's message. `None` if
+/// nothing follows. Free text is rejected unless a tab precedes it or `kind` is `:info` or `:fail`.
 fn trailing_error(
     mut forms: Reader<&[u8]>,
     kind: EventType,
@@ -181,7 +183,7 @@ fn trailing_error(
     }
 }
 
-/// Whether the last field of a line is an error instead of a value.
+/// Whether `form`, the last field of a line, is an error instead of a value: a keyword or string in an `:info` or `:fail`.
 fn is_reason(form: &Form, kind: EventType) -> bool {
     matches!(kind, EventType::Info | EventType::Fail) && matches!(form.node, Node::Keyword(_) | Node::Text(_))
 }

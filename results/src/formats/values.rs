@@ -3,7 +3,7 @@
 //! Two values must be equal after conversion exactly if they were equal before, or the verdict would be about another
 //! history. Keywords, symbols and characters become strings, because growler spells functions, accounts and micro-operations
 //! that way. That would merge `:x` and `"x"`, so [`Converter`] records each word's kind, and rejects a word that appears as
-//! two kinds.
+//! two kinds. A word is any value that becomes a string, and its kind is its EDN type.
 //!
 //! Integers beyond 64 bits, ratios and exact decimals become strings. A tagged value becomes an object with the tag as its
 //! only key, and a set becomes a sorted array. Their memory is bounded by [`growler_checker::history::Room`].
@@ -46,12 +46,12 @@ pub(super) struct Converter {
 }
 
 impl Converter {
-    /// Converts a value that checks compare. Fails if it could be confused with another value.
+    /// Converts a value that checks compare, and records its words' kinds. Fails if a word was seen before as another kind.
     pub(super) fn value(&mut self, form: Form) -> Result<Value, ParseError> {
         self.convert(form, Some(0))
     }
 
-    /// Converts a value that is only shown.
+    /// Converts a value that is only shown, never compared, so its words' kinds are neither recorded nor checked.
     pub(super) fn plain(&mut self, form: Form) -> Result<Value, ParseError> {
         self.convert(form, None)
     }

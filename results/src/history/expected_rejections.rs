@@ -8,7 +8,7 @@ use growler_checker::history::{Event, EventType, Operation};
 
 use super::requests::Clients;
 
-/// Describes the requests that may have gone to a node other than the leader. The default covers no request.
+/// The clients and the periods for which requests may have gone to a node other than the leader. The default has none.
 #[derive(Debug, Clone, Default)]
 pub struct ExpectedRejections {
     pub(crate) clients: Clients,
@@ -25,8 +25,8 @@ impl ExpectedRejections {
                 && self.failovers.iter().any(|(from, to)| (from..=to).contains(&&event.time)))
     }
 
-    /// Splits `events` into the slices between the covered events. The invocations of covered completions are also removed,
-    /// because they would dilute the error rate of the rest.
+    /// The slices of `events` that remain without the events of pinned clients and the failures during a failover. The
+    /// invocations of those failures, found in `operations`, are also removed, because they would dilute the error rate.
     pub(crate) fn others<'e>(
         &self,
         events: &'e [Event],

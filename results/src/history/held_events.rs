@@ -16,7 +16,7 @@ pub(super) const PADDING: usize = 64;
 /// The first process number for provisional invocations. It is higher than that of any worker.
 const FIRST_UNUSED_PROCESS: u64 = 1_000_000_000_000;
 
-/// What may still change in an event.
+/// Which fields of a queued event may still be amended. An event is held back unless this is `Nothing`.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Hold {
     Nothing,
@@ -37,8 +37,8 @@ impl Entry {
         self.hold == Hold::Session && self.event.kind == EventType::Invoke
     }
 
-    /// The event as it is written now. An invocation whose session is still unknown gets a unique process, because a wrong guess
-    /// could cause a false violation.
+    /// A copy of the event for writing now. An invocation whose session is still unknown gets a unique process and no client,
+    /// because a wrong guess could cause a false violation.
     pub(super) fn as_known(&self) -> Event {
         let mut event = self.event.clone();
         if self.is_open_invocation() {
@@ -48,7 +48,8 @@ impl Entry {
         event
     }
 
-    /// Whether the event may be written once all earlier ones are: it is final, or it has waited too long for its session.
+    /// Whether the event may be written once all earlier ones are: it is final, or it is an invocation that has waited
+    /// `WAIT_MAX_NS` for its session.
     pub(super) fn is_due(&self, now_ns: u64) -> bool {
         let is_overdue = now_ns.saturating_sub(self.event.time) >= WAIT_MAX_NS;
         self.hold == Hold::Nothing || (self.is_open_invocation() && is_overdue)
@@ -73,7 +74,8 @@ impl HeldEvents {
         self.entries.get_mut(self.written)
     }
 
-    /// Removes the first event unless it is held. Also returns whether it is already written.
+    /// Removes the first event, and returns it with whether it is already written. `None` if it may still be amended, or the
+    /// queue is empty.
     pub(super) fn pop_released(&mut self) -> Option<(Event, bool)> {
         if self.entries.front()?.hold != Hold::Nothing {
             return None;

@@ -8,7 +8,7 @@
 use growler_checker::history::Event;
 use growler_checker::internal::batches::footprint;
 
-/// The limits for one history.
+/// The memory limits for reading and checking one history.
 #[derive(Debug, Clone, Copy)]
 pub struct Limits {
     /// The memory that is available.
@@ -19,7 +19,7 @@ pub struct Limits {
     pub short_bytes: u64,
     /// The limit that replaces `short_events` and `short_bytes` if some check needs the whole history in memory anyway.
     pub indivisible_bytes: u64,
-    /// The size of a batch, and of a report's excerpt.
+    /// The size of the parts of a long history that are loaded at once: a batch of keys to check, or the excerpt for a report.
     pub batch_bytes: u64,
 }
 
@@ -47,7 +47,7 @@ impl Limits {
         }
     }
 
-    /// Whether these events are few and small enough for any history to stay in memory.
+    /// Whether a history of these events is short: within both `short_events` and `short_bytes`.
     #[must_use]
     pub fn is_short(self, events: &[Event]) -> bool {
         events.len() <= self.short_events && events.iter().map(footprint).sum::<u64>() <= self.short_bytes
@@ -58,17 +58,17 @@ impl Limits {
         self.room_bytes < 256 << 20
     }
 
-    /// The allowance of a short history.
+    /// The budget of events and bytes within which a history is short.
     pub(crate) fn short(self) -> Allowance {
         Allowance::new(self.short_bytes, self.short_events)
     }
 
-    /// The allowance of a history that some check needs as a whole.
+    /// The budget within which an indivisible history stays in memory.
     pub(crate) fn indivisible(self) -> Allowance {
         Allowance::new(self.indivisible_bytes, usize::MAX)
     }
 
-    /// The allowance of a history that can only be read as a whole: three quarters of the available memory.
+    /// The budget of a history that can only be read as a whole: three quarters of the available memory.
     pub(crate) fn whole(self) -> Allowance {
         Allowance::new(self.room_bytes / 4 * 3, usize::MAX)
     }
@@ -93,14 +93,16 @@ impl Allowance {
         Self { bytes_left: bytes, events_max: events.min(fitting), counted: 0, earliest_skipped_ns: None }
     }
 
-    /// Reserves capacity for the expected events, because a vector needs twice its memory while it is reallocated.
+    /// Tries to reserve capacity in `events` for `expected` events in all plus a margin, capped near the budget's limit on
+    /// events. A vector needs twice its memory while it is reallocated.
     pub(crate) fn reserve(&self, events: &mut Vec<Event>, expected: usize) {
         let ample = expected.saturating_add((expected / 4).min(2 * BLOCK_EVENTS));
         let _ =
             events.try_reserve_exact(ample.min(self.events_max + BLOCK_EVENTS).saturating_sub(events.len()));
     }
 
-    /// Charges the events that were added since the last call, and returns whether the allowance has room for more.
+    /// Charges the events that were appended to `events` since the last call, and returns whether the budget has room for more.
+    /// May also grow the vector's capacity.
     pub(crate) fn admits(&mut self, events: &mut Vec<Event>) -> bool {
         self.bytes_left = self.bytes_left.saturating_sub(events[self.counted..].iter().map(footprint).sum());
         self.counted = events.len();
@@ -111,12 +113,13 @@ impl Allowance {
         !self.is_spent()
     }
 
-    /// Records the time of an event that does not fit. In an unsorted file, it may precede events that were kept.
+    /// Lowers `earliest_skipped_ns` to the time, if known, of an event that does not fit. In an unsorted file, it may precede
+    /// events that were kept.
     pub(crate) fn skip(&mut self, time_ns: Option<u64>) {
         self.earliest_skipped_ns = self.earliest_skipped_ns.into_iter().chain(time_ns).min();
     }
 
-    /// Appends an event if it fits.
+    /// Appends `event` if the budget has room. Otherwise drops it, and records its time in `earliest_skipped_ns`.
     pub(crate) fn push(&mut self, events: &mut Vec<Event>, event: Event) {
         if self.admits(events) {
             events.push(event);

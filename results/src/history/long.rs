@@ -1,7 +1,9 @@
 //! A history that is too long for memory. It is parsed once into a temporary file, and read from there in order or by key.
 //!
 //! Keys that share an operation form a group, and groups are assigned to batches by their hashes. This needs no table of group
-//! sizes, and makes each batch a random sample.
+//! sizes, and makes each batch a random sample. A batch is the part of the history that is loaded and checked at once.
+//!
+//! A `Tape` is an append-only sequence of records in a temporary file. An event's footprint is its size in memory, in bytes.
 
 mod chunks;
 mod excerpt;
@@ -39,7 +41,7 @@ pub struct LongHistory {
     division: OnceLock<Result<Division, String>>,
 }
 
-/// The clients' events, split by the hashes of their key groups.
+/// A copy of the clients' events, split into buckets by the hashes of their key groups, and the batches that cover it.
 #[derive(Debug)]
 struct Division {
     buckets: Vec<Tape>,
@@ -153,8 +155,8 @@ impl LongHistory {
         Ok((events, cut.is_none()))
     }
 
-    /// Like [`Storage::scan`], with times relative to `origin_ns`. Call [`Self::verify`] afterwards to learn whether the scan was
-    /// complete.
+    /// Passes the clients' operations to `visit` in chunks, each a small history, with times relative to `origin_ns`. Call
+    /// [`Self::verify`] afterwards to learn whether the scan was complete.
     pub(crate) fn scan_from(&self, origin_ns: u64, visit: &mut dyn FnMut(&History<'_>)) {
         let mut chunks = Chunks::default();
         let mut names = Names::default();

@@ -23,7 +23,7 @@ pub enum Order {
     Time,
 }
 
-/// Times and lines contradict each other.
+/// The error for a client event whose time precedes that of an earlier line by more than the slack.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error(
     "event {index} has a time {:.3} s earlier than a preceding event, and the verdict depends on the \
@@ -40,7 +40,8 @@ pub struct Contradiction {
 
 impl ReadHistory {
     /// Trims a partly read file to a true prefix of its history. `skipped_ns` is the earliest time in the unread part, so events
-    /// after that time would follow a gap.
+    /// after that time would follow a gap. With `Order::Time` they are dropped. Without an order, the history is cut at that time
+    /// only if an event is later by more than the slack. `Order::Lines` keeps everything. Adds a warning if events are dropped.
     pub(crate) fn end_before(&mut self, skipped_ns: u64, by: Option<Order>) {
         let before = self.events.len();
         match by {
@@ -58,7 +59,8 @@ impl ReadHistory {
         }
     }
 
-    /// Puts the history in this order. Without one, it keeps the order of the lines if the times agree with it.
+    /// Puts the history in this order. `Order::Time` sorts the events and renumbers them from 0. Without an order, it keeps that
+    /// of the lines if the times agree with it.
     ///
     /// # Errors
     /// [`Contradiction`] when no order is given and the times disagree.

@@ -44,7 +44,7 @@ pub fn read_history(path: &Path) -> Result<ReadHistory, ReadError> {
     read_lines(&source.file, source.text)
 }
 
-/// Reads lines up to the end of the input, or up to a truncated last line.
+/// Reads a history from uncompressed JSON Lines, up to the end or a truncated last line. `file` names the input in errors.
 pub(crate) fn read_lines(file: &Path, input: impl Read) -> Result<ReadHistory, ReadError> {
     let mut events = Vec::new();
     let warnings = read_blocks::<ReadError>(file, input, Limits::NONE, &mut |block, expected| {
@@ -61,7 +61,8 @@ pub(crate) fn read_lines(file: &Path, input: impl Read) -> Result<ReadHistory, R
 /// Receives the next block of events, and an estimate of the total number of events in the file.
 type Sink<'s, E> = &'s mut dyn FnMut(&mut Vec<Event>, usize) -> Result<(), E>;
 
-/// Like [`read_lines`], but passes each block of events to `sink`, and returns only the warnings.
+/// Reads JSON Lines like [`read_lines`], but passes each block of events to `sink`, and returns only the warnings. `limits`
+/// only decides whether memory suffices for parsing on all CPUs.
 pub(crate) fn read_blocks<E: From<ReadError>>(
     file: &Path,
     input: impl Read,
@@ -106,7 +107,8 @@ fn dropped(line: u64, why: &str) -> String {
 /// An example for users who write their own histories.
 const EXAMPLE: &str = r#"{"process":0,"type":"invoke","f":"write","key":"k","value":1,"time":1204000}, with `time` in whole ns"#;
 
-/// Describes a parse error. serde sees one line at a time, so only its column is meaningful.
+/// The message for a parse error, with an example event if the JSON is valid but not an event. It has the column but not the
+/// line, because serde sees one line at a time.
 pub(crate) fn reason(error: &serde_json::Error) -> String {
     let message = error.to_string();
     let message = message.rsplit_once(" at line ").map_or(message.as_str(), |(m, _)| m);
@@ -116,8 +118,9 @@ pub(crate) fn reason(error: &serde_json::Error) -> String {
     format!("not JSON: {message} (column {})", error.column())
 }
 
-/// Fills in missing indexes and times, continuing from the event `before`. An index of 0 counts as missing, except in the
-/// history's first event. On an error, returns the position of the first invalid event, and the reason.
+/// Fills in missing indexes and times, continuing from the event `before`. An index or time of 0 counts as missing, except in
+/// the history's first event. Fails if an index does not increase or a time is out of range, with that event's position in
+/// `events` and the reason.
 pub(crate) fn place(events: &mut [Event], before: Option<&Event>) -> Result<(), (usize, String)> {
     let mut before = before.map(|event| (event.index, event.time));
     for (at, event) in events.iter_mut().enumerate() {

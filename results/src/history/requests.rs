@@ -1,5 +1,5 @@
 //! Derives the requests that performance figures count from a history's operations. One request, such as a batch, may be several
-//! operations. The requests of a long history are stored in its temporary file.
+//! operations. The requests of a long history, one that does not fit in memory, are stored in its temporary file.
 
 use std::ops::Range;
 
@@ -16,7 +16,7 @@ const RECORD_BYTES: usize = 40;
 /// The errors that mark an operation as not being a request that a client sent and waited for.
 const NO_REQUEST: [&str; 3] = ["unsent", "cap-reached", "duplicate-delivery"];
 
-/// One request, or an arrival that never became one. Times are ns since the run began.
+/// One request, or one that was scheduled but never sent. Times are ns since the run began.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Request {
     /// Its index in [`Requests::kinds`].
@@ -107,7 +107,7 @@ impl Clients {
     }
 }
 
-/// The requests that were sent.
+/// The requests that a history's clients sent, with the tables of names that they refer to.
 #[derive(Debug, Default)]
 pub(crate) struct Requests {
     pub(crate) kinds: Vec<String>,
@@ -166,7 +166,7 @@ impl RequestCollector {
         Self { clients, requests: Requests { older, ..Requests::default() }, ..Self::default() }
     }
 
-    /// Takes the next chunk of operations.
+    /// Adds the requests among the next chunk of operations, and extends the history's time span by all of the operations.
     pub(super) fn add(&mut self, operations: &[Operation<'_>]) {
         self.chunk_start = self.requests.count();
         self.requests.newer.reserve(operations.len());
@@ -180,7 +180,8 @@ impl RequestCollector {
         operations.iter().filter(|op| is_request(op)).for_each(|op| self.add_one(op));
     }
 
-    /// Adds an operation as a new request, or merges it into its client's open request.
+    /// Adds an operation as a new request, or merges it into its client's open request. Skips those of read-only clients and of
+    /// clients that are pinned to one node.
     ///
     /// A client has one request open at a time, so operations that it invokes before the first completes are further items of a
     /// batch or transaction. The request has the first operation's kind and times, and is served if any item is.
@@ -236,7 +237,8 @@ impl RequestCollector {
         number_of(if has_room { text } else { "unknown" }, &mut self.labels, &mut self.requests.labels) as u16
     }
 
-    /// Moves the requests from before the last chunk to disk, since no more items can be merged into them.
+    /// Moves the requests from before the last chunk to disk, since no more items can be merged into them. Does nothing unless
+    /// the history is long.
     pub(super) fn write_older(&mut self) -> Result<(), String> {
         let Requests { older: Some(tape), older_count, newer, .. } = &mut self.requests else {
             return Ok(());
@@ -266,7 +268,8 @@ pub(crate) fn has_key_prefix(op: &Operation<'_>, prefix: &str) -> bool {
     matches!(&op.invocation.key, Some(Key::Text(name)) if name.starts_with(prefix))
 }
 
-/// Whether the system handled the request. Conflicts and rejected tokens are normal outcomes.
+/// Whether the system handled the request: it served it, or returned an error that is a normal outcome, such as a false
+/// condition, a transaction conflict or a used idempotency token. An operation that was never sent counts as handled.
 pub(crate) fn is_available(op: &Operation<'_>) -> bool {
     const NORMAL: [&str; 11] = [
         "TransactionCanceledException",
@@ -295,7 +298,8 @@ pub(crate) fn is_available(op: &Operation<'_>) -> bool {
     op.is_served() || ended_normally || op.completion.is_some_and(is_abort)
 }
 
-/// Whether this completes a request that the system did not handle.
+/// Whether `completion` ends a request that was really sent, and that failed with other than a normal outcome such as a false
+/// condition or a conflict.
 pub(crate) fn is_unserved(completion: &Event) -> bool {
     // The completion can serve as its own invocation, because it repeats every field that these two functions read.
     let op =
@@ -316,8 +320,8 @@ pub(crate) fn is_request(op: &Operation<'_>) -> bool {
     op.via() != Some(EXPIRY) && error.is_none_or(|error| !NO_REQUEST.contains(&error))
 }
 
-/// Why a request was not served: the name of its error. For a throttled transaction it is the cancellation reason instead,
-/// because conflicts have the same error name.
+/// Why a request was not served: the name of its error, or `unknown`. For a throttled transaction it is the cancellation reason
+/// instead, because conflicts have the same error name.
 fn cause<'h>(op: &Operation<'h>) -> &'h str {
     let name = op.completion.and_then(Event::error_name).unwrap_or("unknown");
     let words = op.error().and_then(Value::as_array).filter(|_| name == "TransactionCanceledException");

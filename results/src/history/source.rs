@@ -53,7 +53,8 @@ pub(crate) struct Source {
 }
 
 impl Source {
-    /// Opens the history at `path`: a file, or a directory that holds one.
+    /// Opens the history at `path`: a file, or a directory that holds one. Zstd is detected and decompressed; other compressed or
+    /// binary formats are rejected with advice. Data that is appended to the file later is not read.
     pub(crate) fn open(path: &Path) -> Result<Self, ReadError> {
         let refuse = |reason: String| ReadError { file: path.to_owned(), line: None, reason };
         let file = if path.is_dir() {
@@ -85,8 +86,10 @@ impl Source {
     }
 }
 
-/// Limits reading to the file's current length. A live run could otherwise append the completion of an invocation whose
-/// provisional line was already read, and the two would not pair. A pipe has no length, and is read to its end.
+/// Limits reading to the file's current length. A pipe has no length, and is read to its end.
+///
+/// A live run may write an invocation with a provisional process and correct it later. Without the limit, a reader could see
+/// the provisional line and then the completion, and the two would not pair.
 fn up_to_current_end(file: File) -> io::Take<File> {
     let regular = file.metadata().ok().filter(Metadata::is_file);
     file.take(regular.map_or(u64::MAX, |metadata| metadata.len()))

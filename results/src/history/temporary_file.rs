@@ -41,8 +41,8 @@ impl TemporaryFile {
         Self::new(self.directories.clone(), Arc::clone(&self.read_failure))
     }
 
-    /// Appends a block and returns its number. If the disk is full, all blocks move elsewhere, so it fails only if earlier blocks
-    /// are lost.
+    /// Appends a block and returns its number. If the disk is full, all blocks move elsewhere, so it fails only after a read
+    /// has failed or the file was discarded.
     pub(super) fn append(&self, block: &[u8]) -> Result<usize, String> {
         let mut blocks = self.blocks.write();
         loop {
@@ -82,7 +82,8 @@ impl TemporaryFile {
     }
 }
 
-/// The directories to try, those with enough free space first. `/tmp` is the last choice, because it may be in memory.
+/// The directories to try: `chosen` (`$TMPDIR`), that of `history`, `/var/tmp`, and last `/tmp`, which may be in memory. Those
+/// with more free space than twice the history's size come first.
 fn directories_for(history: &Path, chosen: Option<PathBuf>) -> Vec<PathBuf> {
     let file = history.canonicalize().ok().filter(|path| path.is_file());
     let own = file.and_then(|path| Some(path.parent()?.to_owned()));

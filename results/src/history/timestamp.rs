@@ -10,7 +10,7 @@ use serde::{Deserialize, Deserializer};
 /// The latest valid time: 292 years, which also allows histories whose times count from 1970.
 const LATEST_NS: u64 = i64::MAX.unsigned_abs();
 
-/// Checks that a time is within the limit.
+/// Fails with a message for the user if `time_ns` exceeds 292 years.
 pub(crate) fn check(time_ns: u64) -> Result<(), String> {
     if time_ns <= LATEST_NS {
         return Ok(());
@@ -20,14 +20,14 @@ pub(crate) fn check(time_ns: u64) -> Result<(), String> {
     ))
 }
 
-/// Deserializes and checks a field that holds one or several times.
+/// Deserializes a field that holds one or several times, and fails if any exceeds 292 years.
 pub(crate) fn read<'de, D: Deserializer<'de>, T: Deserialize<'de> + Times>(json: D) -> Result<T, D::Error> {
     let times = T::deserialize(json)?;
     check(times.latest()).map_err(D::Error::custom)?;
     Ok(times)
 }
 
-/// One or several times.
+/// A value that holds any number of times, in ns.
 pub(crate) trait Times {
     /// The latest of them, or 0 if there is none.
     fn latest(&self) -> u64;
@@ -51,7 +51,7 @@ impl<A: Times, B: Times> Times for (A, B) {
     }
 }
 
-/// Makes an event's times count from `origin_ns`.
+/// Subtracts `origin_ns` from an event's time and its intended send time. Earlier times become 0.
 pub(crate) fn shift(event: &mut Event, origin_ns: u64) {
     event.time = event.time.saturating_sub(origin_ns);
     event.intended = event.intended.and_then(|due| Number::new(due.get().saturating_sub(origin_ns)));

@@ -110,7 +110,7 @@ struct State {
     /// Complete lines that are not yet written.
     buffer: Vec<u8>,
     held: HeldEvents,
-    /// Amended events, each with the place of the provisional line that it has yet to replace.
+    /// Amended events, each with the byte range of the provisional line that it has yet to replace.
     amendments: Vec<(Range<u64>, Event)>,
     next_index: u64,
     last_time: u64,
@@ -173,7 +173,8 @@ impl Recorder {
         self.add(event, Hold::Anything)
     }
 
-    /// Amends and releases the held event with this index. Returns, in order, the events that no held event precedes any more.
+    /// Applies `amend` to the held event with this index, if there is one, and lets it be written. Returns, in order, the events
+    /// that this frees: those that no held event precedes any more.
     #[doc(hidden)]
     pub fn release(&self, index: u64, amend: impl FnOnce(&mut Event)) -> Vec<Event> {
         let mut state = self.shared.lock();
@@ -236,7 +237,8 @@ impl Recorder {
     }
 }
 
-/// Records and holds an event whose session is not known yet. [`Recorder::release`] may amend only its `process` and `client`.
+/// Records and holds an event whose session is not known yet, and returns it with its index and time. [`Recorder::release`] may
+/// amend only its `process` and `client`. An invocation that is held for too long is written provisionally, and corrected later.
 pub fn hold_for_session(recorder: &Recorder, event: Event) -> Event {
     recorder.add(event, Hold::Session)
 }
@@ -278,8 +280,9 @@ impl Shared {
         }
     }
 
-    /// Moves held events to the buffer: those that are due, or at the end all. Only the writing thread may call it, between
-    /// two batches, when the buffer starts at the end of the file.
+    /// Serialises held events into the buffer, in order, up to the first that must still wait; at the end, all of them. One that
+    /// may still be amended gets a provisional line, padded so that it can be overwritten. Only the writing thread may call it,
+    /// between two batches, when the buffer starts at the end of the file.
     fn serialise_held(&self, state: &mut State) {
         let has_ended = state.ended;
         while let Some(entry) = state.held.first_unwritten() {
@@ -343,7 +346,7 @@ impl Shared {
     }
 }
 
-/// Replaces provisional lines by lines of the same length.
+/// Overwrites each byte range of the file, which holds a provisional line, with its amended event, padded with spaces.
 fn amend_lines(sink: &mut dyn Sink, amendments: &[(Range<u64>, Event)]) -> io::Result<()> {
     for (place, event) in amendments {
         let mut line = vec![b' '; (place.end - place.start) as usize];
@@ -353,7 +356,7 @@ fn amend_lines(sink: &mut dyn Sink, amendments: &[(Range<u64>, Event)]) -> io::R
     Ok(())
 }
 
-/// Appends complete lines. After an error the sink holds complete lines only.
+/// Appends complete lines, and counts them in `written`. After an error it tries to remove an incomplete last line.
 fn append_lines(sink: &mut dyn Sink, written: &mut Written, lines: &[u8]) -> io::Result<()> {
     let mut done = 0;
     while done < lines.len() {

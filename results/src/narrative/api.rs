@@ -1,4 +1,7 @@
 //! Formats a counterexample of the check `api` as text, for the HTML report and the bug report.
+//!
+//! That check compares a server's responses with a model of DynamoDB's API. A `Difference` has the expected and the actual
+//! value of one `Aspect`, or part, of a response.
 
 use growler_checker::finding::Facts;
 use growler_checker::history::Operation;
@@ -186,7 +189,8 @@ pub(crate) fn subject(difference: &Difference) -> String {
     whole.to_owned() + &difference.member.map(|at| format!(" of member {}", at + 1)).unwrap_or_default()
 }
 
-/// A line for each item of a list, or each attribute of an item.
+/// Formats a value as a line for each item of a list, or each attribute of an item. Null and empty values give the line `none`.
+/// For `Aspect::Order`, the value is a list of groups of tied items, which are flattened.
 fn lines(aspect: Aspect, value: &Value) -> Vec<String> {
     let lines: Vec<String> = match value {
         Value::Null => Vec::new(),

@@ -9,7 +9,8 @@ use serde_json::Value;
 
 use super::{returned, total};
 
-/// The purpose in a few words, from the first related operation among `others`.
+/// Says in a few words why `op` is shown: its relation to the first related operation among `others`, such as
+/// `wrote what 12 read`. Without one, it says that `op` is indeterminate, or is shown for comparison.
 pub(super) fn of<'o, 'a: 'o>(op: &Operation<'a>, others: impl Iterator<Item = &'o Operation<'a>>) -> String {
     { others }.find_map(|other| relation(op, other)).unwrap_or_else(|| {
         match read_result(op).and_then(total) {
@@ -22,7 +23,8 @@ pub(super) fn of<'o, 'a: 'o>(op: &Operation<'a>, others: impl Iterator<Item = &'
     })
 }
 
-/// How `op` relates to `other`, if it does.
+/// A phrase that relates `op` to `other`, named by its index: `op` wrote a value that `other` read, replaced, observed or
+/// required, or it read what `other` wrote or also read. Otherwise `None`.
 fn relation(op: &Operation<'_>, other: &Operation<'_>) -> Option<String> {
     let index = other.invocation.index;
     if let Some(value) = written(op) {

@@ -8,13 +8,13 @@ use std::fmt;
 use serde::Deserialize;
 use serde_json::{Map, Value};
 
-/// The name of the clients in a grudge.
+/// The name that stands for all clients in a grudge, where the other names are nodes.
 const CLIENTS: &str = "clients";
 
 /// The fields that may name a fault's variant, or hold the text of an annotation.
 const VARIANT_FIELDS: [&str; 5] = ["text", "name", "flaw", "damage", "change"];
 
-/// The kinds whose effect outlasts their heal, for plans of 0.1.2 and earlier. Later ones record that with each fault.
+/// The fault kinds whose effect outlasts their heal, for plans of 0.1.2 and earlier. Later ones record that with each fault.
 const LASTING_IN_OLD_PLANS: [&str; 12] = [
     "kill",
     "shutdown",
@@ -47,7 +47,7 @@ pub(crate) struct FaultFacts<'a> {
     pub(super) outlasts_heal: bool,
 }
 
-/// The disk call at which a crash struck.
+/// The disk call at which a fault crashed a node, and that node.
 #[derive(Debug)]
 pub(super) struct Strike<'a> {
     point: CrashPoint<'a>,

@@ -37,7 +37,7 @@ pub fn write(run: &RunFolder) -> Result<(), ReportError> {
     write_from(run, &results, &test, &Summary::of_run(run.path(), &results))
 }
 
-/// Like [`write()`], for files that were already read.
+/// Writes the run's `junit.xml` like [`write()`], from files that were already read.
 pub(crate) fn write_from(
     run: &RunFolder,
     results: &Results,
@@ -48,7 +48,7 @@ pub(crate) fn write_from(
     Ok(run.write_bytes(&run.junit_xml(), xml.as_bytes())?)
 }
 
-/// Renders the file. Characters that are invalid in XML are escaped.
+/// Returns the text of `junit.xml` for these results. Characters that are invalid in XML are escaped.
 ///
 /// # Errors
 /// [`ReportError::Render`] on a defect of the XML writer.
@@ -106,7 +106,8 @@ fn problem(case: &TestCase) -> Option<NonSuccessKind> {
     }
 }
 
-/// A test case for each check, except the check of the objectives: each objective gets its own case.
+/// A test case `<check> × <subject>` for each check, where `subject` is the workload's name. The check of the service-level
+/// objectives is left out, because each objective gets its own case.
 fn check_cases(
     results: &Results,
     summary: &Summary,
@@ -157,7 +158,8 @@ fn baseline_case(results: &Results, subject: &str) -> Option<TestCase> {
     Some(case)
 }
 
-/// A JUnit file with one test suite, whose output is the summary.
+/// The XML of a JUnit report called `name` that contains only `suite`. The summary's scope becomes properties of the suite,
+/// and the verdict and the summary's text become its `system-out`.
 pub(crate) fn xml(name: &str, mut suite: TestSuite, summary: &Summary) -> Result<String, ReportError> {
     for fact in &summary.scope {
         suite.add_property(Property::new(xml_text(&fact.label), visible(&fact.text).as_ref()));
@@ -245,7 +247,7 @@ fn objective_status(evaluation: &Evaluation, expectations: &Expectations) -> Tes
 }
 
 /// The status of the test case `run`. It fails unless the verdict is a pass, or a violation that another case already
-/// reports.
+/// reports (`is_reported`).
 fn whole_status(results: &Results, is_reported: bool) -> TestCaseStatus {
     if results.verdict == Verdict::Violation && is_reported {
         return TestCaseStatus::success();
@@ -253,7 +255,8 @@ fn whole_status(results: &Results, is_reported: bool) -> TestCaseStatus {
     verdict_status(results.verdict, &results.reasons)
 }
 
-/// A `failure` for a violation, and an `error` for any other verdict but a pass.
+/// The status of a test case for a verdict: a success for a pass, a `failure` for a violation, and otherwise an `error`. The
+/// first of `reasons` is its message, and all are its description.
 pub(crate) fn verdict_status(verdict: Verdict, reasons: &[String]) -> TestCaseStatus {
     let kind = match verdict {
         Verdict::Pass => return TestCaseStatus::success(),
@@ -263,7 +266,7 @@ pub(crate) fn verdict_status(verdict: Verdict, reasons: &[String]) -> TestCaseSt
     failed(kind, verdict.name(), reasons.first().map_or("", String::as_str), reasons)
 }
 
-/// A failed case, with `lines` as its description.
+/// The status of a case that is a `failure` or an `error`, with this `type` and `message`, and `lines` as its description.
 pub(crate) fn failed(
     kind: NonSuccessKind,
     type_name: &str,

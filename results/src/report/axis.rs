@@ -53,7 +53,7 @@ impl Axis {
         Self { run_ns: end_ns.max(1) }
     }
 
-    /// The position of a time, in per cent.
+    /// The position of a time, in per cent of the run's length. A time after the end gives 100.
     pub(super) fn at(self, ns: u64) -> f64 {
         rounded(ns.min(self.run_ns) as f64 / self.run_ns as f64 * 100.0)
     }
@@ -69,7 +69,7 @@ impl Axis {
     }
 }
 
-/// At most `most + 1` ticks in an interval, spaced by 1, 2 or 5 ms times a power of ten. `place` maps a time to its
+/// At most `most + 1` ticks in an interval, spaced by 1, 2 or 5 ms times a power of ten. `place` maps a time in ns to its
 /// position.
 pub(super) fn round_times(from_ns: u64, to_ns: u64, most: u64, place: impl Fn(u64) -> f64) -> Vec<TimeTick> {
     const MS: u64 = 1_000_000;

@@ -31,7 +31,7 @@ const LISTED_MAX: usize = 8;
 const UNDONE_MAX: usize = 20;
 const SENTENCE_CHARS_MAX: usize = 240;
 
-/// The section "At that moment" of one finding.
+/// The data of a finding's section "At that moment": the faults, crashes, leaders and log lines at its time.
 #[derive(Debug, Serialize)]
 pub(super) struct Cause {
     when: String,

@@ -60,7 +60,7 @@ impl Curve {
         Self { name, shape: "line", path }
     }
 
-    /// The area under an unbroken line that starts at time 0.
+    /// Turns a line into the area under it. The line must start at time 0 and have no gaps.
     fn filled(self) -> Self {
         Self {
             shape: "area",

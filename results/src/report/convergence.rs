@@ -22,7 +22,7 @@ pub(super) struct Section {
     blocks: Vec<Block>,
 }
 
-/// What one check found.
+/// The part of the section that shows one check's result and statistics.
 #[derive(Debug, Default, Serialize)]
 struct Block {
     title: &'static str,
@@ -154,7 +154,7 @@ impl<'a> Stats<'a> {
         }
     }
 
-    /// A nested object.
+    /// The stat `name`, if it is a JSON object.
     fn object(&self, name: &str) -> Option<Self> {
         self.get(name).filter(|value| value.is_object()).map(Self::In)
     }
@@ -168,7 +168,7 @@ impl<'a> Stats<'a> {
         self.number(anomaly).unwrap_or(0)
     }
 
-    /// The members of a nested object, in order.
+    /// The names and values of the members of the object `name`. Empty if there is no such object.
     fn members(&self, name: &str) -> impl Iterator<Item = (&'a str, Self)> + use<'a> {
         let members = self.get(name).and_then(Value::as_object);
         members.into_iter().flatten().map(|(name, value)| (name.as_str(), Self::In(value)))
@@ -179,7 +179,7 @@ impl<'a> Stats<'a> {
         list.into_iter().flatten().map_while(Value::as_u64).collect()
     }
 
-    /// The stat `name` as a figure, if it is present.
+    /// The count in the stat `name` as a figure labelled `title`, with `note` as its explanation. `None` if it is missing.
     fn figure(&self, name: &str, title: &'static str, note: &str) -> Option<Figure> {
         let value = count(self.number(name)?);
         Some(Figure { name: title, value, note: note.to_owned(), bad: false })

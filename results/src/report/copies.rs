@@ -10,7 +10,7 @@ use crate::files::contents::Contents;
 use crate::text::visible::visible;
 use crate::text::words::{clipped, count, duration, seconds, unquoted};
 
-/// A table with its heading, and charts above it.
+/// One section of the report: a heading, a description, any charts, and a table.
 #[derive(Debug, Serialize)]
 pub(super) struct Section {
     id: &'static str,
@@ -24,7 +24,7 @@ pub(super) struct Section {
 #[derive(Debug, Serialize)]
 struct Cell {
     text: String,
-    /// The operation that it links to.
+    /// The index of the operation that it links to.
     op: Option<u64>,
 }
 
@@ -40,7 +40,7 @@ const CONFLICTS: [(&str, &str, &str); 2] = [
     ("conflicts_with_skew", "conflicts-skewed", "Writes that lost a conflict during a clock fault"),
 ];
 
-/// Whether these sections show the lists and objects among a check's statistics.
+/// Whether `check` is the check of global tables or of restores, whose nested statistics these sections show.
 pub(super) fn shows_stats(check: &str) -> bool {
     [global_table::NAME, restore::NAME].contains(&check)
 }
@@ -91,8 +91,9 @@ fn lag(pairs: &Value, start_ns: u64, axis: Axis) -> Section {
     }
 }
 
-/// A chart for each pair of regions, of the longest lag in each period. The first period begins at `start_ns`, the time
-/// of the history's first event. The charts share one scale.
+/// A chart for each pair of regions in `pairs`, the statistic `lag`, with a lower and an upper bound on the longest replication
+/// lag in each period. The first period begins at `start_ns`, the time of the history's first event. The charts share one
+/// logarithmic scale.
 fn lag_charts(pairs: &Value, start_ns: u64, axis: Axis) -> Vec<Chart> {
     const BOUNDS: [(&str, &str); 2] = [("shown by", "at_most_ns"), ("missed until", "at_least_ns")];
     // A lower bound is 0 if no read missed the put, and the scale need not reach down to that.

@@ -7,7 +7,7 @@
 //! | a cycle of transactions | a graph, with only the steps involved and a sentence for each ww, wr, rw, real-time or session edge |
 //! | a counter or balance | the value against the range that acknowledged and indeterminate changes allow; both sides of a half-applied transfer |
 //! | a set or cart | expected against returned elements, and when the wrong one was added, last seen and first missed |
-//! | a Query or Scan | the pages around the fault. A skipped item is drawn in its gap; for a Scan, only if another Scan shows its place |
+//! | a Query or Scan | the pages around the fault. A skipped item is drawn in its gap; for a Scan, only if another Scan shows where |
 //! | a stream | an item's records beside its writes |
 //! | an index | one item in the table and in the index, over time |
 //! | any other, of at most 60 operations | the operations in exact order, by client |
@@ -52,7 +52,7 @@ pub(super) const STYLE: &str = concat!(
     include_str!("picture/picture.css"),
 );
 
-/// What a diagram is drawn from.
+/// The inputs of a diagram: one finding, with its check, facts and details, and the contents of its run.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Subject<'a> {
     /// The check that found it.
@@ -63,7 +63,7 @@ pub(super) struct Subject<'a> {
     pub(super) contents: &'a Contents<'a>,
 }
 
-/// A template and its data.
+/// A diagram that is ready to render: the name of its HTML template, and the data for it.
 #[derive(Debug, Serialize)]
 pub(super) struct Diagram {
     template: &'static str,

@@ -44,7 +44,7 @@ impl<R: Read> Reader<R> {
         Self::starting_at(input, Position::START, CHUNK_BYTES)
     }
 
-    /// Reads a part of a file, such as one line, that begins at `at`.
+    /// Creates a reader for a part of a file, such as one line, that begins at `at`. `chunk_bytes` is the size of its buffer.
     pub(in crate::formats) fn starting_at(input: R, at: Position, chunk_bytes: usize) -> Self {
         Self {
             input,
@@ -98,7 +98,7 @@ impl<R: Read> Reader<R> {
         }
     }
 
-    /// Skips to the next top-level form.
+    /// Skips to the next top-level form, and resets the counts of its bytes and forms.
     fn begin_form(&mut self) -> Result<(), ParseError> {
         self.form_bytes = None;
         self.skip_blank(0)?;
@@ -140,7 +140,8 @@ impl<R: Read> Reader<R> {
         Ok(Some(Form { at, node: Node::Tagged(tag, Box::new(form)) }))
     }
 
-    /// Reads any form. Preceding whitespace has been skipped.
+    /// Reads any form, at nesting level `depth`. Preceding whitespace has been skipped. Fails beyond the limits on depth and on
+    /// the number of forms.
     fn form(&mut self, depth: usize) -> Result<Form, ParseError> {
         let at = self.at;
         if depth > DEPTH_MAX {
@@ -209,7 +210,7 @@ impl<R: Read> Reader<R> {
         }
     }
 
-    /// Reads a tag's name, after its `#`.
+    /// Reads a tag's name, after its `#`. `at` is the position of the `#`, for errors.
     fn tag(&mut self, at: Position) -> Result<String, ParseError> {
         match self.peek()? {
             Some(byte) if byte.is_ascii_alphabetic() || byte >= 0x80 => {}
@@ -324,7 +325,7 @@ impl<R: Read> Reader<R> {
         Ok(self.chunk[..self.filled].get(self.taken + 1).copied())
     }
 
-    /// Reads more bytes into the chunk, which has room for at least one.
+    /// Reads more bytes into the chunk, which has room for at least one. Fails if the current form exceeds `EVENT_BYTES_MAX`.
     fn fill(&mut self) -> Result<(), ParseError> {
         loop {
             match self.input.read(&mut self.chunk[self.filled..]) {
@@ -374,7 +375,7 @@ impl<R: Read> Reader<R> {
         self.last_text_line = self.at.line;
     }
 
-    /// The number of bytes read since the last call.
+    /// The number of bytes read from the input into the buffer since the last call.
     pub(in crate::formats) fn take_bytes(&mut self) -> usize {
         std::mem::take(&mut self.bytes)
     }

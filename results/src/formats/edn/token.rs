@@ -5,7 +5,7 @@ use std::io::Read;
 use super::{Node, ParseError, Position, Reader};
 
 impl<R: Read> Reader<R> {
-    /// A number, keyword, symbol, `nil`, `true` or `false`.
+    /// Reads a number, keyword, symbol, `nil`, `true` or `false`.
     pub(super) fn atom(&mut self) -> Result<Node, ParseError> {
         let at = self.position();
         // The fast path: nearly every token is ASCII and ends within the buffer.
@@ -21,7 +21,8 @@ impl<R: Read> Reader<R> {
         parse(&word).map_err(|reason| self.cut_or(at, reason))
     }
 
-    /// Appends to `before` the characters up to the next whitespace, bracket or quote.
+    /// Consumes the characters up to the next delimiter, and returns them appended to `before`. Fails, at position `at`, if the
+    /// result is empty or not UTF-8.
     fn word(&mut self, at: Position, before: String) -> Result<String, ParseError> {
         let mut bytes = before.into_bytes();
         while let Some(byte) = self.peek()? {
@@ -125,7 +126,7 @@ impl<R: Read> Reader<R> {
         Ok(code)
     }
 
-    /// A character: `\a`, `\newline`, `\u00e9`.
+    /// Reads a character literal: `\a`, `\newline`, `\u00e9`.
     pub(super) fn character(&mut self) -> Result<char, ParseError> {
         let at = self.position();
         self.bump()?;
@@ -170,7 +171,8 @@ impl<R: Read> Reader<R> {
     }
 }
 
-/// Whether a byte ends a token: whitespace, a bracket or a quote.
+/// Whether a byte ends a token: whitespace, a control character, a comma, a bracket, a double quote, a backslash, or one of
+/// Clojure's other terminating macro characters, such as `;`.
 fn ends_word(byte: u8) -> bool {
     byte <= b' '
         || matches!(byte, b',' | b'(' | b')' | b'[' | b']' | b'{' | b'}' | b'"' | b';' | b'\\')
@@ -256,7 +258,8 @@ fn integer(negative: bool, digits: &str, radix: u32) -> Option<Node> {
     Some(Node::Number(format!("{sign}{text}")))
 }
 
-/// A ratio, in lowest terms as Clojure reads it.
+/// Parses the ratio `above/below`, and reduces it as Clojure does, to an integer if possible. Terms beyond 64 bits are kept
+/// as written. `None` if a term is not all digits, or on division by zero.
 fn ratio(negative: bool, above: &str, below: &str) -> Option<Node> {
     if ![above, below].iter().all(|n| !n.is_empty() && n.bytes().all(|byte| byte.is_ascii_digit())) {
         return None;

@@ -38,7 +38,7 @@ fn plain(out: &mut String, value: &Value) {
                 out.push('N');
             }
         }
-        // An integer beyond 64 bits is stored in its EDN spelling.
+        // An integer beyond 64 bits is stored as a string, in its EDN spelling.
         Value::String(word) if unmarked(word).is_some_and(|given| !given.ends_with('N')) => {
             out.push_str(word);
         }
@@ -93,7 +93,7 @@ fn text(out: &mut String, word: &str) {
     out.push('"');
 }
 
-/// Whether a keyword of this name reads back as itself everywhere.
+/// Whether `word` is a keyword name that every EDN reader accepts: an ASCII letter, followed by letters, digits and `-_.?!`.
 fn can_be_keyword(word: &str) -> bool {
     word.starts_with(|c: char| c.is_ascii_alphabetic())
         && word.chars().all(|c| c.is_ascii_alphanumeric() || "-_.?!".contains(c))

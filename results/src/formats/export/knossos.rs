@@ -80,8 +80,8 @@ pub(super) fn translated(events: &[Event]) -> Result<Translated, ExportError> {
     Ok(Translated { events: written, recorded, left_out })
 }
 
-/// Translates an operation for Knossos, and returns its function, its argument, and the result if it is a read. `absent` replaces
-/// null. Fails for functions other than `read`, `write` and `cas`.
+/// Translates an operation for Knossos, and returns its function, its argument, and its result if it becomes a successful read.
+/// `absent` replaces null. Fails for functions other than `read`, `write` and `cas`.
 fn rewritten(
     operation: &Operation<'_>,
     absent: &Value,
@@ -111,7 +111,7 @@ fn kind_of(operation: &Operation<'_>) -> EventType {
     operation.completion.map_or(EventType::Info, |completion| completion.kind)
 }
 
-/// The writes that make every object initially absent.
+/// The invocation and `ok` of one write of `absent` to each key that clients use, all by a new process.
 fn first_writes(events: &[Event], absent: &Value) -> Vec<Event> {
     let clients = || events.iter().filter(|event| event.process != Process::Nemesis);
     let keys: BTreeSet<Option<&Key>> = clients()
@@ -132,7 +132,7 @@ fn first_writes(events: &[Event], absent: &Value) -> Vec<Event> {
     writes
 }
 
-/// A string that is not a value of this history.
+/// The string `absent`, with `-` appended until it is not a value of this history.
 fn unused_word(events: &[Event]) -> Value {
     let mut word = "absent".to_owned();
     let is_used = |word: &str| {

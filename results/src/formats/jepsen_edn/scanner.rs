@@ -2,6 +2,9 @@
 //!
 //! It builds no forms and reports no errors. On anything else it gives up, and the general reader takes over. That reader
 //! would produce the same event from whatever this one accepts.
+//!
+//! A word is a keyword or a string. Both become JSON strings, so the kind of each word is recorded to detect a history that
+//! uses both `:a` and `"a"`. The standard keys are `:process`, `:type`, `:f`, `:value`, `:index` and `:time`.
 
 use growler_checker::history::{
     Event, EventType, Key, LazyValue, Names, Number, Process, Room, Scalar, StepPacker,
@@ -14,14 +17,14 @@ use crate::formats::values::{Converter, WordKind};
 /// Any number with this many digits fits into 64 bits.
 const DIGITS: usize = 19;
 
-/// The most keys in an event other than the usual ones.
+/// The most keys in an event other than the standard ones.
 const OTHER_KEYS: usize = 8;
 
 /// Vectors other than steps may be nested this deep.
 const DEPTH_MAX: usize = 3;
 
-/// Parses the event at the start of `bytes`. Returns it with the fields for the collector and its length in bytes, or `None` if
-/// the general reader must parse it.
+/// Parses the event at the start of `bytes`. Returns it with its index, time and process, which are not set in it, and its
+/// length in bytes. `None` if the general reader must parse it.
 pub(super) fn event(
     bytes: &[u8],
     words: &mut Converter,
@@ -86,7 +89,7 @@ enum Atom<'t> {
 }
 
 impl<'t> Atom<'t> {
-    /// Converts it to a value that checks compare, and records its word.
+    /// Converts the atom to a `Scalar`. If it is a word, also appends it to `compared`.
     #[inline(always)]
     fn scalar(self, compared: &mut Compared<'t>) -> Scalar<'t> {
         match self {
@@ -100,7 +103,7 @@ impl<'t> Atom<'t> {
     }
 }
 
-/// The entries of an event other than the usual ones.
+/// The entries of an event other than those with a standard key.
 #[derive(Default)]
 struct ExtraFields<'t>(Vec<(&'t [u8], Atom<'t>)>);
 
@@ -207,7 +210,7 @@ impl<'t> Scanner<'t> {
         i64::try_from(number).ok().map(|number| if is_negative { -number } else { number })
     }
 
-    /// A keyword without a namespace, and without its colon.
+    /// Consumes a keyword that has no namespace, and returns it without its colon. `None` for anything else.
     #[inline(always)]
     fn keyword(&mut self) -> Option<&'t [u8]> {
         if self.ahead() != b':' {
@@ -265,7 +268,8 @@ impl<'t> Scanner<'t> {
         Some(value.into())
     }
 
-    /// Packs the steps of a transaction, and returns the offset after them.
+    /// Parses a transaction's read, write and append steps into `packer`, which is cleared first, and adds their words to
+    /// `compared`. Returns the byte offset after the transaction, or `None` if the value is anything else.
     fn steps(mut self, compared: &mut Compared<'t>, packer: &mut StepPacker) -> Option<usize> {
         packer.clear();
         let end = self.open()?;

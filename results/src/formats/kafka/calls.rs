@@ -1,4 +1,4 @@
-//! Translates the workload's operations into appends and polls, and follows each consumer's offsets.
+//! Translates the operations of Maelstrom's `kafka` workload into appends and polls on logs, and tracks each consumer's offsets.
 //!
 //! `send` has the value `[[:send key value]]` and completes with `[[:send key [offset value]]]`. `poll` has `[[:poll]]` and
 //! completes with `[[:poll {key [[offset value] …]}]]`. It does not record where it started:
@@ -96,7 +96,7 @@ pub(super) fn step<'v>(value: &'v Value, f: &str) -> Option<&'v [Value]> {
     (name == f).then_some(rest)
 }
 
-/// A key, as it appears in the response to a poll.
+/// A key as a string, the form that it has in the response to a poll.
 fn name(key: &Value) -> String {
     key.as_str().map_or_else(|| key.to_string(), str::to_owned)
 }

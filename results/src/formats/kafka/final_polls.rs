@@ -1,4 +1,5 @@
-//! Identifies the final polls in the workload's last phase, which the history does not mark.
+//! Identifies the final polls in the last phase of Maelstrom's `kafka` workload, which the history does not mark. A final poll
+//! is one that must show the end of its log.
 //!
 //! After the load, each client crashes. Its successor seeks to the beginning of every log, and polls until it has reached the
 //! highest acknowledged offsets, or for 10 s. A consumer that catches up stops before it sees the log's end, but it has then
@@ -21,7 +22,7 @@ struct Consumer {
     polls: Vec<usize>,
 }
 
-/// The position at which the last send completed.
+/// The position in the history of the last event of any send, or 0 without sends.
 fn end_of_load(operations: &[Operation<'_>]) -> usize {
     let sends = operations.iter().filter(|operation| operation.f() == SEND);
     sends.map(|send| send.ret.unwrap_or(send.call)).max().unwrap_or(0)
@@ -56,7 +57,9 @@ fn highest(offsets: impl Iterator<Item = (String, u64)>) -> BTreeMap<String, u64
     highest
 }
 
-/// The sorted positions of the last phase's assigns, for a format that omits `:seek-to-beginning?`.
+/// The sorted positions of the assigns that presumably seek to the beginning, for a format that omits `:seek-to-beginning?`.
+/// Such an assign follows the first crash after the load, names every key with an acknowledged send, and starts a process that
+/// then only polls.
 pub(super) fn implied_rewinds(operations: &[Operation<'_>]) -> Vec<usize> {
     let end_of_load = end_of_load(operations);
     let Some(crash) = operations.iter().find(|op| op.f() == CRASH && op.call > end_of_load) else {
@@ -74,7 +77,8 @@ pub(super) fn implied_rewinds(operations: &[Operation<'_>]) -> Vec<usize> {
     rewinds
 }
 
-/// Marks the final polls in `translated`. `rewinds` has the sorted positions of the assigns that seek to the beginning.
+/// Marks the final polls in `translated`, which has one entry for each of `operations`, and adds empty final polls where a
+/// response omits a log. `rewinds` has the sorted positions of the assigns that seek to the beginning.
 pub(super) fn mark(operations: &[Operation<'_>], rewinds: &[usize], translated: &mut [Translated<'_, '_>]) {
     let mut consumers = late_consumers(operations);
     consumers.retain(|consumer| rewinds.binary_search(&consumer.assigned_at).is_ok());
@@ -104,8 +108,8 @@ impl Consumer {
         highest(polls.filter_map(|poll| Some((poll.key.clone(), last_offset(poll)?))))
     }
 
-    /// Marks the consumer's polls of these logs as final. Of its empty polls only the last is marked, because the others may have
-    /// lagged.
+    /// Marks the consumer's non-empty polls of the logs `keys` as final. Its last poll also gets an empty final poll for each of
+    /// these logs of which it returned no record. Earlier empty polls are not marked, because they may have lagged.
     fn mark(&self, keys: &BTreeSet<String>, translated: &mut [Translated<'_, '_>]) {
         for &place in &self.polls {
             for poll in &mut translated[place].calls {

@@ -20,7 +20,7 @@ pub struct Annotations {
     name: Option<String>,
     /// The spans of one track are adjacent.
     spans: Vec<Span>,
-    /// The operations of each finding, in the order of the findings' numbers.
+    /// The invocation indexes of each finding's operations, in the order of the findings' numbers.
     finding_ops: Vec<Vec<u64>>,
     warnings: Vec<String>,
 }
@@ -34,7 +34,7 @@ struct Span {
 }
 
 impl Annotations {
-    /// Reads the files of the run whose history is `events`.
+    /// Builds the annotations from the files of `run`, whose history is `events`.
     ///
     /// # Errors
     /// [`ReportError`] if a newer growler wrote them. Missing and malformed files only cause [`Self::warnings`].
@@ -55,7 +55,7 @@ impl Annotations {
         Ok(annotations)
     }
 
-    /// Which of the run's files are missing or unreadable.
+    /// Messages about the run's files that are missing or unreadable.
     #[must_use]
     pub fn warnings(&self) -> &[String] {
         &self.warnings
@@ -142,7 +142,7 @@ impl Annotations {
         self.name.as_ref().map_or_else(|| "history".to_owned(), |name| format!("growler: {name}"))
     }
 
-    /// The numbers of the findings that name each operation.
+    /// Maps an operation's invocation index to the numbers, from 1, of the findings that cite it.
     pub(super) fn findings_by_operation(&self) -> HashMap<u64, Vec<usize>> {
         let mut numbers: HashMap<u64, Vec<usize>> = HashMap::new();
         for (ops, number) in self.finding_ops.iter().zip(1..) {

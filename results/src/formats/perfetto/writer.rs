@@ -40,14 +40,15 @@ impl<'w> Writer<'w> {
         self.out.flush()
     }
 
-    /// Starts a group, to which the following tracks and counters belong.
+    /// Starts a trace process with this name, to which the following tracks and counters belong.
     pub(super) fn process(&mut self, name: &str) -> io::Result<()> {
         self.last_id += 1;
         self.pid = self.last_id;
         self.describe("process", self.pid, name)
     }
 
-    /// Writes a track of items, each with its start and end in nanoseconds. An empty track is left out.
+    /// Writes a track of items, each with its start and end in nanoseconds. `slice` gives an item's name, category and arguments.
+    /// Overlapping items go to separate threads. An empty track is left out.
     pub(super) fn track<T>(
         &mut self,
         name: &str,
@@ -79,7 +80,7 @@ impl<'w> Writer<'w> {
         Ok(())
     }
 
-    /// Sets a counter for each of `values`.
+    /// Writes a sample of the counter `name` at `time_ns`, with one series for each entry of `values`.
     pub(super) fn counter(
         &mut self,
         name: &str,
@@ -100,7 +101,8 @@ impl<'w> Writer<'w> {
         Ok(self.last_id)
     }
 
-    /// Names a process or thread, and sorts it after the earlier ones.
+    /// Writes the metadata that names the process or thread `id` and sorts it after the earlier ones. `what` is `process` or
+    /// `thread`.
     fn describe(&mut self, what: &str, id: u64, name: &str) -> io::Result<()> {
         // Perfetto appends the ID, and would show `client 3 17` without the brackets.
         let name = format!("[{}]", visible(name));

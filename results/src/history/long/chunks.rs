@@ -5,7 +5,7 @@ use growler_checker::history::{Event, EventType, History, PairError, Process};
 use growler_checker::internal::batches::{first_key, footprint};
 use rustc_hash::FxHashMap;
 
-/// The footprint of a chunk: some thousands of register operations.
+/// The size in memory at which a chunk is full: some thousands of register operations.
 const CHUNK_BYTES: u64 = 4 << 20;
 
 #[derive(Default)]
@@ -17,7 +17,8 @@ pub(super) struct Chunks {
 }
 
 impl Chunks {
-    /// Pairs the next event with its operation. Returns the operation's index and the hash of its first key.
+    /// Opens an operation for an invocation, or closes the process's open one for a completion. Returns the index of the
+    /// operation's invocation and the hash of its first key. Fails if the process has one open already, or none to close.
     pub(super) fn note(&mut self, event: &Event) -> Result<(u64, u32), PairError> {
         let Process::Client(process) = event.process else {
             unreachable!("the nemesis' events are kept apart")

@@ -28,8 +28,8 @@ pub(crate) struct Excerpt {
 }
 
 impl Excerpt {
-    /// Reads the excerpt for `anomalies`, of which earlier ones have priority. The operations of `sample` are always kept, so
-    /// that the excerpt spans the whole history.
+    /// Reads the excerpt for `anomalies`, of which earlier ones have priority. `sample` has events from all over the history.
+    /// Their operations are always kept, so that the excerpt spans the whole history.
     pub(crate) fn of(
         history: &LongHistory,
         sample: &[Event],
@@ -73,7 +73,8 @@ impl Excerpt {
     }
 }
 
-/// The key groups of the anomalies that fit in `bytes_left` together, chosen greedily in the anomalies' order.
+/// The hashes of the anomalies' key groups (keys that share operations) whose events fit in `bytes_left` of memory together,
+/// chosen greedily in the anomalies' order. Scans the history to measure them.
 fn fitting_groups(history: &LongHistory, anomalies: &[&Anomaly], mut bytes_left: u64) -> FxHashSet<u32> {
     let hashes = || anomalies.iter().map(|anomaly| history.group_of_key(anomaly.key.as_ref()));
     let mut sizes: FxHashMap<u32, u64> = hashes().map(|hash| (hash, 0)).collect();

@@ -32,7 +32,8 @@ pub(super) fn write(event: &Event, operation: u64, hash: u32, bytes: &mut Vec<u8
     footprint
 }
 
-/// Visits the records until `visit` breaks, and returns its value.
+/// Visits the records of `tape`, a part of a temporary file, in order until `visit` breaks. Returns the value of that break, or
+/// `None` at the end.
 pub(super) fn each_record<T>(tape: &Tape, mut visit: impl FnMut(&Record<'_>) -> ControlFlow<T>) -> Option<T> {
     for block in tape.blocks() {
         let mut rest = block.as_slice();

@@ -35,7 +35,8 @@ pub(crate) struct Writer {
     digest: Digest,
 }
 
-/// The data that is derived from the operations while they are written.
+/// What is collected from the operations while they are written: a sample, the groups of keys that share operations, and the
+/// requests' timings.
 struct Digest {
     sample: Sample,
     groups: KeyGroups,
@@ -89,7 +90,8 @@ impl Writer {
         written.map_err(WriteError::Disk)
     }
 
-    /// The index of the `info` event that retired a process. This scans the file, so it is only used for an error message.
+    /// The index of the `info` event that retired a process, or 0 if there is none. This scans the file, so it is only used for
+    /// an error message.
     fn retirement_of(&self, process: Process) -> u64 {
         let mut names = Names::default();
         let found = each_record(&self.log, |record| match decode(record.event, &mut names) {

@@ -65,7 +65,7 @@ impl ParsedBlock {
         }
     }
 
-    /// Estimates the number of events in `bytes`, from this block.
+    /// Estimates the number of events in a file of `bytes` bytes, from this block's events per byte.
     pub(super) fn events_in(&self, bytes: u64) -> usize {
         let events = u128::from(bytes) * self.events.len() as u128 / (self.text.len() as u128).max(1);
         usize::try_from(events).unwrap_or(usize::MAX)
@@ -128,7 +128,7 @@ impl<'scope, 'env, R: Read> Pipeline<'scope, 'env, R> {
         Self { scope, blocks, workers: Vec::new(), workers_max, names, sent: 0, taken: 0, spare: Vec::new() }
     }
 
-    /// The next block; none at the end.
+    /// Waits for the next parsed block, after sending further blocks to the workers. `None` at the end.
     pub(super) fn next(&mut self) -> Option<ParsedBlock> {
         while self.sent - self.taken < (AHEAD * self.workers_max).max(1) {
             let mut block = self.spare.pop().unwrap_or_default();
@@ -155,12 +155,12 @@ impl<'scope, 'env, R: Read> Pipeline<'scope, 'env, R> {
         block
     }
 
-    /// Returns a drained block for reuse.
+    /// Takes back a block that the caller has finished with, so that its buffers are reused.
     pub(super) fn reuse(&mut self, block: ParsedBlock) {
         self.spare.push(block);
     }
 
-    /// Whether only whitespace follows a bad line. This consumes the rest of the input.
+    /// Whether only whitespace follows `bad` in the file. This may consume the rest of the input.
     pub(super) fn nothing_follows(&mut self, bad: &BadLine) -> bool {
         if !bad.last {
             return false;

@@ -40,8 +40,9 @@ pub(super) struct Budget {
     pub(super) lines: usize,
 }
 
-/// The lines captured in the window `(from, to)`. If they exceed the budget, those nearest to `points` are kept.
-/// `points` are times, and must be sorted.
+/// An excerpt of the lines of `log` that were captured between the times `from` and `to`, ns, with repetitions folded. `times`
+/// maps times to offsets in the log. If the lines exceed the budget, those nearest to `points`, the markers' sorted times, are
+/// kept, with a preference for notable lines.
 pub(super) fn around(
     log: &Log,
     times: &Times,
@@ -81,8 +82,8 @@ pub(super) fn around(
     Ok(entries(&lines, &groups, &ranked, range, None))
 }
 
-/// The last lines before offset `end`, and the lines around the last fatal error, which may be followed by a long stack
-/// trace.
+/// An excerpt of the end of a crashed node's log: the last lines before byte offset `end`, and the lines around the last fatal
+/// error, which may be followed by a long stack trace. Only the last `TAIL_BYTES` before `end` are read.
 pub(super) fn tail(log: &Log, end: u64) -> io::Result<Excerpt> {
     let start = end.saturating_sub(TAIL_BYTES);
     let lines = log.lines(start..end)?;
@@ -102,8 +103,8 @@ pub(super) fn tail(log: &Log, end: u64) -> io::Result<Excerpt> {
     Ok(entries(&lines, &groups, &shown, start..end, fatal))
 }
 
-/// Groups the indexes of nearby lines that have the same message. No group spans one of `offsets`, the positions of the
-/// markers, because it matters that a line recurs after a marker.
+/// Groups the indexes of nearby lines that have the same message, and skips blank lines. No group spans one of `offsets`, the
+/// sorted byte offsets of the markers, because it matters that a line recurs after a marker.
 fn fold(lines: &[Line], offsets: &[u64]) -> Vec<Vec<usize>> {
     let mut groups: Vec<Vec<usize>> = Vec::new();
     let mut recent: Vec<(String, usize)> = Vec::new();
@@ -127,8 +128,9 @@ fn fold(lines: &[Line], offsets: &[u64]) -> Vec<Vec<usize>> {
     groups
 }
 
-/// Builds an excerpt of `range` with one line for each of the groups in `shown`, and gaps for everything else. `shown`
-/// and `fatal` are indexes into `groups`.
+/// Builds an excerpt of the bytes `range` with one line for each of the groups in `shown`, and gaps for everything else. A
+/// group has the indexes in `lines` of a line and its repetitions. `shown` and `fatal`, the group to mark as the fatal error,
+/// are indexes into `groups`.
 fn entries(
     lines: &[Line],
     groups: &[Vec<usize>],

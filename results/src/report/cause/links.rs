@@ -18,7 +18,7 @@ pub(crate) struct Link {
     size: String,
 }
 
-/// The section "Node logs".
+/// The data of the report's section "Node logs": a link to each node's and each external client's log.
 #[derive(Debug, Serialize)]
 pub(crate) struct NodeLogs {
     nodes: Vec<Link>,

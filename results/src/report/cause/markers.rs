@@ -30,7 +30,8 @@ fn marker(ns: u64, kind: &'static str, text: &str) -> Marker {
     Marker { ns, kind, text: displayed(text, SENTENCE_CHARS_MAX), op: None }
 }
 
-/// The markers in a window, in order, and how many were left out.
+/// The markers of a finding in time order, and how many were left out for the limits on their number. They are the finding's
+/// own operations or recovery times up to `to`, and the nearest faults, leader changes and crashes in `from..=to`, ns.
 pub(super) fn markers(
     contents: &Contents<'_>,
     situation: &Situation<'_>,
@@ -59,7 +60,8 @@ pub(super) fn markers(
     (markers, omitted)
 }
 
-/// Markers for at most `OPERATIONS_MAX` operations. Those of the proof take priority, then those nearest to either end.
+/// Markers for at most `OPERATIONS_MAX` operations. Those that prove the anomaly take priority over context, then those
+/// nearest to either end of `steps`. A slow operation gets a second marker at its completion.
 fn operations(steps: &[Step<'_>]) -> Vec<Marker> {
     let mut ranked: Vec<_> = steps.iter().enumerate().collect();
     ranked.index_sort_by_key(|(at, step)| (!step.proof, (*at).min(steps.len() - 1 - at)));

@@ -1,4 +1,7 @@
 //! The nodes' log lines and the markers of one finding, merged by capture time.
+//!
+//! A marker is a row for an operation, fault, leader change or crash. A line's capture time is when growler read it from the
+//! node. The window is the period around the finding from which lines are shown.
 
 use std::io;
 
@@ -18,7 +21,7 @@ const MARGINS_NS: (u64, u64) = (2_000_000_000, 250_000_000);
 /// The window is extended back to the start of a fault that began at most this long before the finding, because that is
 /// when elections happen.
 const FAULT_REACH_NS: u64 = 10_000_000_000;
-/// The budget that the logs of all nodes share.
+/// The most bytes that are read, and lines that are shown, for one finding. The logs of all nodes share them.
 const BUDGET: Budget = Budget { bytes: 2 << 20, lines: 90 };
 /// For a crash, the most lines shown from the other nodes' logs together.
 const BESIDE_CRASH_LINES: usize = 20;
@@ -46,7 +49,8 @@ struct Row {
     op: Option<u64>,
 }
 
-/// Builds the table of the log lines and markers around a finding.
+/// Builds the table of the log lines and markers around a finding. For a crash, it also shows the end of that node's log, and
+/// nothing else if that log has no capture times. The table has no rows if there is no log line to show.
 pub(super) fn table(contents: &Contents<'_>, situation: &Situation<'_>) -> Table {
     let logs = &contents.logs.nodes;
     let (mut table, mut budget) = (Table::default(), BUDGET);
@@ -160,7 +164,7 @@ impl Table {
     }
 }
 
-/// Notes about missing logs and capture times.
+/// Sentences about the logs that are empty, or whose capture times are missing, unreadable, damaged or incomplete.
 fn notes(logs: &[Log]) -> Vec<String> {
     let (mut notes, mut empty, mut untimed) = (Vec::new(), Vec::new(), Vec::new());
     for log in logs {

@@ -18,7 +18,7 @@ const GUARANTEES: [(&str, &str); 4] = [
     ("writes-follow-reads", "writes follow reads"),
 ];
 
-/// Whether and when the replicas converged, and whether writes were lost.
+/// The block "Replicas": whether and when the replicas converged, and whether writes were lost.
 pub(super) fn convergence(stats: &Stats<'_>) -> Block {
     let (diverged, lost) = (stats.found("diverged"), stats.found("lost-write"));
     let undecided = stats.number("keys_undecided").unwrap_or(0);
@@ -53,7 +53,8 @@ fn time_to_converge(stats: &Stats<'_>) -> Option<Figure> {
     })
 }
 
-/// The time to converge from the stats of an earlier release, which measured each key from its own last write.
+/// The figure of the longest time to converge, from `times`, the percentiles in ms that an earlier release recorded. That
+/// release measured each key from its own last write. `None` without `p100`.
 fn time_of_keys(times: &Stats<'_>) -> Option<Figure> {
     let longest = times.number("p100")?;
     let half = times.number("p50").map(|ms| format!(", half of them within {}", milliseconds(ms)));
@@ -79,7 +80,7 @@ fn coverage(coverage: &str) -> Figure {
     Figure { name: "replicas", value: value.to_owned(), note: note.to_owned(), bad: false }
 }
 
-/// How many of the elements added to sets were stable, lost, never read or stale, with their latencies.
+/// The block "Sets": how many of the elements added to sets were stable, lost, never read or stale, with their latencies.
 pub(super) fn sets(stats: &Stats<'_>) -> Block {
     let lost: u64 = ["lost", "lost_in_replicas"].into_iter().filter_map(|name| stats.number(name)).sum();
     let figures = [
@@ -134,8 +135,8 @@ pub(super) fn some(table: Table) -> Vec<Table> {
     if table.rows.is_empty() { Vec::new() } else { vec![table] }
 }
 
-/// A table of counts. Each field is a stat's name, its label, and whether it indicates a problem. Problems that did not
-/// occur are omitted.
+/// A table of counts. Each field is a stat's name, its label, and whether it indicates a problem. Missing stats, and
+/// problems that did not occur, are omitted. The result holds that one table, or nothing if it has no rows.
 fn counted(stats: &Stats<'_>, fields: &[(&str, &str, bool)]) -> Vec<Table> {
     let row = |(field, name, bad): &(&str, &str, bool)| {
         let number = stats.number(field)?;
@@ -148,7 +149,8 @@ fn counted(stats: &Stats<'_>, fields: &[(&str, &str, bool)]) -> Vec<Table> {
     some(Table { rows: fields.iter().filter_map(row).collect(), ..Table::default() })
 }
 
-/// Reads after deletes. Empty if nothing was deleted.
+/// The block "Deletes": counts of deletes, of resurrected items, and of other reads that found an item after its delete. Empty
+/// if nothing was deleted.
 pub(super) fn deletes(stats: &Stats<'_>) -> Block {
     if stats.number("deletes").unwrap_or(0) == 0 {
         return Block { title: "Deletes", ..Block::default() };
@@ -182,7 +184,7 @@ pub(super) fn siblings(stats: &Stats<'_>) -> Block {
     Block { title: "Siblings", tables: counted(stats, &fields), ..Block::default() }
 }
 
-/// The writes that last-writer-wins lost, by design or incorrectly.
+/// The block "Last writer wins": counts of the writes that were lost by design, to a greater timestamp, or incorrectly.
 pub(super) fn last_writer_wins(stats: &Stats<'_>) -> Block {
     let against = stats.found("lost-against-lww");
     let part = |of: u64| {
@@ -268,7 +270,7 @@ pub(super) fn causal(stats: &Stats<'_>) -> Block {
     Block { title: "Causality", tables, ..Block::default() }
 }
 
-/// The operations served on each side of a partition.
+/// The block "Availability by side": how many operations were served on each side of a network partition.
 pub(super) fn availability(stats: &Stats<'_>) -> Block {
     let sides = stats.get("sides").and_then(Value::as_array).map(Vec::as_slice).unwrap_or_default();
     let row = |side: &Value| {

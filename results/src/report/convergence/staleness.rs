@@ -74,7 +74,7 @@ impl<'a> AgeHistogram<'a> {
         (is_whole && reads.iter().any(|&n| n > 0)).then_some(Self { kind, below_us, reads, stale })
     }
 
-    /// The buckets with reads: lower bound, upper bound, reads and stale reads.
+    /// For each bucket that has reads: its lower and exclusive upper bound in µs, and its numbers of reads and of stale reads.
     fn buckets(&self) -> impl Iterator<Item = (u64, u64, u64, u64)> {
         (0..self.reads.len()).filter(|&at| self.reads[at] > 0).map(|at| {
             let from = if at == 0 { 0 } else { self.below_us[at - 1] };
@@ -83,7 +83,8 @@ impl<'a> AgeHistogram<'a> {
     }
 }
 
-/// A collapsed table with the numbers that the chart shows.
+/// A collapsed table of the numbers behind the chart: a row for each kind of read and non-empty bucket, with its reads and
+/// stale reads.
 fn by_age(ages: &[AgeHistogram<'_>]) -> Table {
     let rows = ages.iter().flat_map(|ages| {
         ages.buckets().map(|(from, below, reads, stale)| {

@@ -50,7 +50,8 @@ pub(super) fn draw(subject: Subject<'_>, facts: Option<&IsolationFacts>) -> Opti
     Some(Diagram::new("cycle.html", &view))
 }
 
-/// The transactions with these indexes, numbered in this order. `None` if one is repeated, or is not a transaction.
+/// The transactions with these operation indexes, named `T1`, `T2`, … in this order. `None` if an index is repeated, is not in
+/// the history, or is not a transaction's.
 fn transactions<'h>(
     contents: &Contents<'h>,
     indexes: impl Iterator<Item = u64>,
@@ -62,7 +63,8 @@ fn transactions<'h>(
     named.collect()
 }
 
-/// The write that a finding reports as lost, and whether it was read before.
+/// The write that a finding reports as lost, or as missing from a partly applied transaction, and whether it was read before
+/// it was lost. `None` for other findings.
 fn lost<'f>(anomaly: &Anomaly, facts: &'f IsolationFacts) -> Option<(&'f Write, bool)> {
     match facts {
         IsolationFacts::LostWrite { loss, .. } => Some((&loss.write, loss.last_seen.is_some())),
@@ -74,14 +76,15 @@ fn lost<'f>(anomaly: &Anomaly, facts: &'f IsolationFacts) -> Option<(&'f Write, 
 }
 
 /// Whether the cycle holds for only one of several possible orders of the writes. Without `facts`, that is inferred if
-/// the proof has transactions that this cycle does not use.
+/// the anomaly cites more transactions than this cycle and the witnesses of its edges use.
 fn is_assumed(anomaly: &Anomaly, facts: Option<&IsolationFacts>) -> bool {
     let used: BTreeSet<u64> =
         anomaly.dependencies.iter().flat_map(|edge| edge.witness.into_iter().chain([edge.before])).collect();
     facts.and_then(IsolationFacts::cycle).map_or(used.len() < anomaly.ops.len(), |cycle| cycle.case_count > 1)
 }
 
-/// Draws a dependency cycle. `None` if the dependencies do not form a cycle, or do not match the history.
+/// Builds the headline, the graph and the edges' sentences for a dependency cycle. `None` if the dependencies do not form a
+/// cycle, or do not match the history.
 fn cycle(anomaly: &Anomaly, facts: Option<&IsolationFacts>, contents: &Contents<'_>) -> Option<View> {
     let dependencies = &anomaly.dependencies;
     let count = dependencies.len();
@@ -138,8 +141,9 @@ fn reused_token(anomaly: &Anomaly, members: &[Transaction<'_>]) -> Option<String
     Some(format!("{} reused another transaction’s ClientRequestToken, and was acknowledged", reused.title()))
 }
 
-/// Describes a cycle by the kinds of its edges. `members` has the source of each dependency, in the same order. If `assumed`,
-/// the cycle holds for only one possible order of the writes, and the headline presents it as an example.
+/// A headline that describes a cycle by the kinds of its edges, such as a write skew. `members` has the source of each
+/// dependency, in the same order. If `assumed`, the cycle holds for only one possible order of the writes, and the headline
+/// presents it as an example.
 fn cycle_headline(anomaly: &Anomaly, members: &[Transaction<'_>], assumed: bool) -> String {
     use DependencyKind::{Anti, Item, Read, RealTime, Session, Update, Write};
 

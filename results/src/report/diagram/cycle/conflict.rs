@@ -1,4 +1,7 @@
 //! Marks the contradicting steps of transactions, for findings that no dependency cycle explains.
+//!
+//! The diagram draws each transaction as a box that lists some of its steps (micro-operations). To show a step is to include it
+//! in its box. To mark it is to show it with a remark on what is wrong.
 
 use growler_checker::anomaly::dynamodb::{PARTIAL_TRANSACTION, TOKEN_APPLIED_TWICE};
 use growler_checker::internal::Op;
@@ -7,7 +10,8 @@ use serde_json::Value;
 
 use super::transaction::{MicroOp, Transaction, key_name, text};
 
-/// The indexes of the transactions that get a box, in ascending order and without duplicates.
+/// The operation indexes of the transactions that `facts` name, which each get a box, in ascending order and without
+/// duplicates. Empty for a dependency cycle.
 pub(super) fn members(facts: &IsolationFacts) -> Vec<u64> {
     let ops = match facts {
         IsolationFacts::DependencyCycle { .. } => Vec::new(),
@@ -81,7 +85,7 @@ impl<'h> Boxes<'_, 'h> {
     }
 
     /// Marks a lost write, shows its transaction's other writes, and returns the headline. `was_seen` says whether the write
-    /// was read before it was lost.
+    /// was read before it was lost. `None` if the transactions lack that write.
     pub(super) fn unapplied(&mut self, write: &Write, was_seen: bool) -> Option<String> {
         self.write(write)?.mark(None, if was_seen { "lost" } else { "never seen" }.to_owned());
         let outcome = if self.name == PARTIAL_TRANSACTION {
@@ -111,7 +115,7 @@ impl<'h> Boxes<'_, 'h> {
         self.member(read.op)?.steps.get_mut(read.step).filter(|step| step.is_read() && *step.key == read.key)
     }
 
-    /// Finds the step that performed `write`, and makes it visible in its box.
+    /// Returns the step that performed `write`, after making it visible in its box with its value highlighted.
     fn write(&mut self, write: &Write) -> Option<&mut MicroOp<'h>> {
         let is_it =
             |step: &&mut MicroOp<'h>| !step.is_read() && *step.key == write.key && *step.value == write.value;

@@ -1,5 +1,8 @@
 //! The edges of a dependency cycle. Creating an edge also makes the steps that cause it visible in its two
 //! transactions.
+//!
+//! To show a step (micro-operation) is to include it in its transaction's box in the diagram. To mark it is to show it with a
+//! remark. Functions that describe an edge return `None` if a transaction lacks a step that the dependency names.
 
 use growler_checker::anomaly::{Dependency, DependencyKind};
 use serde::Serialize;
@@ -74,8 +77,9 @@ impl Edge {
     }
 }
 
-/// Shows the steps of a write-write (`ww`) dependency, and returns its sentence. `has_witness` says whether a third
-/// transaction's read proves the order. If no read proves it, the sentence only supposes it.
+/// Shows the steps of a write-write (`ww`) dependency, and returns its sentence: `before` wrote `one` to `key`, and then
+/// `after` wrote `other`. `has_witness` says whether a third transaction's read proves the order. If no read proves it, the
+/// sentence only supposes it.
 fn overwrote(
     before: &mut Transaction<'_>,
     after: &mut Transaction<'_>,
@@ -133,7 +137,8 @@ fn missed(
     Some(format!("{}{saw} {what}, which {} {wrote}", reader.name, writer.name))
 }
 
-/// The name, detail and sentence of a real-time or session edge.
+/// The label (`real-time` or `session`), the label's second line, and the sentence of an edge that orders two transactions in
+/// time. If the dependency has a key, shows each one's first step on it. `None` unless `before` completed before `after` began.
 fn ordered(
     dependency: &Dependency,
     before: &mut Transaction<'_>,

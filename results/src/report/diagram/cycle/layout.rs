@@ -18,14 +18,14 @@ const ROW_GAP: f64 = 48.0;
 /// Room for the outline of the boxes.
 const MARGIN: f64 = 2.0;
 
-/// The text of a box.
+/// The text of a transaction's box: its heading, its outcome, and a line for each step or note.
 #[derive(Debug, Serialize)]
 pub(super) struct Card {
     pub(super) name: String,
     pub(super) call: String,
     /// Client, node and time.
     pub(super) origin: String,
-    /// The operation that it links to.
+    /// The index of the operation that it links to.
     pub(super) index: Option<u64>,
     pub(super) outcome: &'static str,
     pub(super) lines: Vec<Line>,

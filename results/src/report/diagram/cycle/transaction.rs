@@ -75,13 +75,15 @@ impl<'h> MicroOp<'h> {
         self.highlights.extend(found);
     }
 
-    /// Shows a step that is part of the contradiction, with a remark.
+    /// Makes the step visible in its box with `remark`, which says what is wrong with it, and highlights `element` if the step's
+    /// value contains it.
     pub(super) fn mark(&mut self, element: Option<&Value>, remark: String) {
         self.show(element);
         self.remark = Some(remark);
     }
 
-    /// The step's value as text. A long list is shortened to its highlighted elements and its end: `[…, 41, 42]`.
+    /// The step's value as pieces of text, with highlighted elements marked strong. A long list is shortened to those elements
+    /// and its end: `[…, 41, 42]`.
     pub(super) fn spans(&self) -> Vec<Span> {
         let span = |value: &Value| Span { text: text(value), strong: self.highlights.contains(&value) };
         let Some((skipped, elements)) = self.list().filter(|_| self.is_read()) else {
@@ -147,7 +149,8 @@ impl<'h> Transaction<'h> {
         self.steps.iter_mut().filter(move |step| step.is_read() && step.key == key)
     }
 
-    /// Shows the step that wrote `value` to `key`, and returns its verb: `wrote` or `appended`.
+    /// Makes the step that wrote `value` to `key` visible in the box, and returns its verb: `wrote` or `appended`. `None` if
+    /// there is no such step.
     pub(super) fn show_write(&mut self, key: &Value, value: &Value) -> Option<&'static str> {
         let is_it = |step: &&mut MicroOp<'h>| !step.is_read() && step.key == key && step.value == value;
         let write = self.steps.iter_mut().find(is_it)?;
@@ -205,7 +208,7 @@ impl<'h> Transaction<'h> {
     }
 }
 
-/// Formats an element or a register's value, shortened to fit a box.
+/// Formats an element or a register's value as JSON, shortened to fit a box. Null becomes `nothing`.
 pub(super) fn text(value: &Value) -> String {
     if value.is_null() { "nothing".to_owned() } else { fitted(&value.to_string(), NAME_CHARS_MAX) }
 }

@@ -1,4 +1,5 @@
-//! The history of a wrong element: its writes, the last correct read, the first wrong one, and the faults in between.
+//! The history of a set's element that a read wrongly lacks or has: its writes, the last correct read, the first wrong one, and
+//! the faults in between.
 
 use growler_checker::history::{Operation, Outcome};
 use growler_checker::internal::IndexSort;
@@ -66,8 +67,8 @@ fn write_words(write: &Operation<'_>) -> &'static str {
     }
 }
 
-/// The start time and description of each fault that was active in an interval. If there are many, all but the last
-/// `FAULTS_MAX` are replaced by one entry that counts them.
+/// The start time in ns and description of each fault that was active in an interval, sorted by start. If there are more than
+/// `FAULTS_MAX + 1`, all but the last `FAULTS_MAX` are replaced by one entry that counts them.
 fn faults(contents: &Contents<'_>, from_ns: u64, to_ns: u64) -> Vec<(u64, String)> {
     let run_ns = contents.end_ns();
     let active = contents.faults().filter(|fault| fault.overlaps(from_ns, to_ns, run_ns));
