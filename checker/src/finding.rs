@@ -148,12 +148,13 @@ pub enum Verification {
 }
 
 impl Finding {
-    /// A finding whose proof is `ops`, in any order.
+    /// A finding of the anomaly `name` on `key`. Its proof is the operations with the indexes `ops`, sorted and deduplicated.
     pub(crate) fn new(name: &str, key: Option<&Key>, ops: Vec<u64>, facts: impl Into<Facts>) -> Self {
         Self::of(Anomaly { key: key.cloned(), ..Anomaly::claim(name, &sorted(ops)) }, facts)
     }
 
-    /// A finding with this name and proof. The anomaly's explanation is replaced later, unless the facts are unstated.
+    /// An unverified finding with the name and proof of `anomaly`, a count of 1, and no check's name yet. The anomaly's
+    /// explanation is replaced later, unless `facts` is `Facts::Unstated`.
     #[doc(hidden)]
     pub fn of(anomaly: Anomaly, facts: impl Into<Facts>) -> Self {
         Self {
@@ -174,14 +175,14 @@ impl Finding {
         }
     }
 
-    /// Adds operations that help a reader, and are not part of the proof.
+    /// Adds operations, by index, to the anomaly's context, which helps a reader but proves nothing. Skips those in the proof.
     pub(crate) fn with_context(mut self, context: impl IntoIterator<Item = u64>) -> Self {
         let Anomaly { ops, context: known, .. } = &mut self.anomaly;
         *known = sorted(known.drain(..).chain(context).filter(|index| !ops.contains(index)).collect());
         self
     }
 
-    /// Records the operation at fault.
+    /// Sets `cause` to the operation at fault, given by its index.
     pub(crate) fn caused_by(self, index: u64) -> Self {
         Self { cause: Some(Op::Index(index)), ..self }
     }
@@ -214,8 +215,8 @@ impl Finding {
         }
     }
 
-    /// Merges another finding of the same cause into this one: adds its count, and takes over the observations that it
-    /// excluded.
+    /// Merges another finding of the same cause into this one: adds its count, combines what both know about a missed write,
+    /// and takes over the observations that it excluded from later proofs (`dropped`).
     pub(crate) fn absorb(&mut self, other: Self) {
         self.count += other.count;
         self.absence = Absence::merged(self.absence, other.absence);
@@ -234,13 +235,13 @@ impl Finding {
         std::iter::once(self.name()).chain(self.general_names.iter().map(String::as_str))
     }
 
-    /// Whether a baseline keeps it from failing the run.
+    /// Whether the finding was compared with a baseline and has any status but `New`, so that it does not fail the run.
     #[must_use]
     pub fn passes_baseline(&self) -> bool {
         self.baseline.is_some_and(|status| status != BaselineStatus::New)
     }
 
-    /// Calls `visit` with each operation that its facts cite.
+    /// Calls `visit` with each operation that its facts, diagnosis, suspects and `cause` cite.
     pub(crate) fn each_cited(&mut self, visit: &mut dyn FnMut(&mut Op)) {
         self.facts.each::<Op>(&mut *visit);
         self.diagnosis.each::<Op>(&mut *visit);
@@ -248,7 +249,8 @@ impl Finding {
         self.cause.each::<Op>(visit);
     }
 
-    /// Writes the finding's explanation. Call this last and only once, because it appends remarks to the text.
+    /// Writes the explanations of the finding and of its cycle's edges, from its diagnosis or else its facts. Call this last and
+    /// only once, because it appends remarks on limits, verification and API calls.
     pub(crate) fn explain(&mut self, text: &Narrator<'_, '_>) {
         // The facts come first, because the sentence of a diagnosis may include theirs.
         for facts in [&self.facts, &self.diagnosis] {

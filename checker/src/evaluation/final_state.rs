@@ -33,7 +33,7 @@ use reads::FinalReads;
 /// because a check finds only a few of the stale ones at a time.
 const KEPT_READS: [usize; 7] = [usize::MAX, 16, 8, 4, 2, 1, 0];
 
-/// Runs a report's check on a part of the history.
+/// A callback that repeats the check that produced a report, on a part of the history, and returns the new report.
 type Examine<'a> = &'a mut dyn FnMut(&History<'_>) -> Report;
 
 struct Ending<'a, 'h> {
@@ -43,7 +43,8 @@ struct Ending<'a, 'h> {
 }
 
 /// Renames the findings about settled final reads to a divergence or a loss. Also adds the findings about final reads
-/// that other stale reads had hidden.
+/// that other stale reads had hidden, for which `examine` repeats the check. `load_end_ns` is when the last write ended; if
+/// `None`, it is computed from `history`.
 pub(super) fn name_wrong_final_reads<'h>(
     history: &History<'h>,
     setting: Setting<'_, 'h>,
@@ -89,8 +90,8 @@ fn compared_model(setting: Setting<'_, '_>) -> Option<&'static Descriptor> {
     (has_replicas && is_read_whole && requires_current_reads(setting.model, setting.promise)).then_some(model)
 }
 
-/// Whether `known`, a finding on the whole history, already accounts for a finding about a final read. `known` is
-/// preferred because it had more evidence of the cause.
+/// Whether `known`, a finding on the whole history, already accounts for a finding about a final read: it reports a permanent
+/// anomaly on the same key, and both or neither are divergences. `known` is preferred because it had more evidence of the cause.
 fn explains(known: &Finding, of_final_read: &Finding) -> bool {
     let is_alike = (known.name() == DIVERGED) == (of_final_read.name() == DIVERGED);
     known.anomaly.key == of_final_read.anomaly.key && is_lasting(known.name()) && is_alike
@@ -123,15 +124,15 @@ pub(super) fn operation<'h>(setting: Setting<'_, 'h>, index: u64) -> Option<Oper
     operations.binary_search_by_key(&index, |operation| operation.index).ok().map(|at| operations[at])
 }
 
-/// The wrong response, and the operation that it missed.
+/// The operation whose response a finding calls wrong, then the operation that it contradicts. Each is `None` if unknown.
 fn culprit<'h>(finding: &Finding, setting: Setting<'_, 'h>) -> [Option<Operation<'h>>; 2] {
     let details = details_of(&finding.check, &finding.anomaly, Some(finding), setting, false);
     [details.wrong, details.contradicts].map(|index| operation(setting, index?))
 }
 
 impl Ending<'_, '_> {
-    /// Renames a finding if it is about a write that a final read missed, and returns whether it is. A loss keeps its
-    /// name unless another final read shows the write.
+    /// Returns whether a finding is about a write that a final read missed. If so, renames it to a divergence if another final
+    /// read disagrees, or else to a loss, and replaces its diagnosis. A loss is left as it is unless that read shows the write.
     fn rename(&self, finding: &mut Finding) -> bool {
         let is_loss = Severity::of(finding.name()) == Severity::Lost;
         if !is_lag(finding) && !is_loss {
@@ -177,7 +178,7 @@ impl Ending<'_, '_> {
         last
     }
 
-    /// The ordinary reads that these findings call stale.
+    /// The indexes of the ordinary reads that these findings call stale.
     fn stale_reads(&self, findings: &[Finding]) -> Vec<u64> {
         let mut reads = Vec::new();
         for finding in findings.iter().filter(|finding| is_lag(finding)) {
@@ -190,7 +191,8 @@ impl Ending<'_, '_> {
         reads.into_iter().filter(|read| self.finals.is_ordinary_read(read)).map(|read| read.index).collect()
     }
 
-    /// The history without the `stale` reads, and with at most `kept` other ordinary reads of each key.
+    /// The history without the `stale` reads (by index), and without all but the last `kept` ordinary reads of each key. Reads
+    /// that precede every other operation always stay.
     fn events_without(&self, stale: &FxHashSet<u64>, kept: usize) -> Vec<Event> {
         let operations = self.history.operations();
         // A bank takes its initial balances from a read that precedes all transfers.

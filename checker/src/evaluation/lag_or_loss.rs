@@ -16,8 +16,8 @@ use crate::finding::{Facts, Finding, Op};
 use crate::history::History;
 use crate::promise::requires_current_reads;
 
-/// Removes each finding's `Absence`, the record of a write that reads missed, and uses it to choose between a stale
-/// read and a loss.
+/// Removes each finding's `Absence`, the record of a write that reads missed. If it fits both a stale read and a loss, the
+/// finding gets one as its name and the other in `also_fits`. Nothing is renamed if the consistency model lets reads lag.
 pub(super) fn name_by_fate<'h>(history: &History<'h>, setting: Setting<'_, 'h>, findings: &mut [Finding]) {
     let absences: Vec<Option<Absence>> = findings.iter_mut().map(|finding| finding.absence.take()).collect();
     // If reads are allowed to lag, a check reports a loss only on stronger evidence than a write that stays missing.
@@ -44,15 +44,16 @@ pub(super) fn name_by_fate<'h>(history: &History<'h>, setting: Setting<'_, 'h>, 
     }
 }
 
-/// How long after the write it was still missed: by the last read marked as final if that read is settled, and
-/// otherwise by the last read.
+/// How long after a write a read still missed it. That read is the last one marked as final if it is settled, and otherwise the
+/// last that missed the write. `None` if the read is not in the history.
 fn delay_of(absence: &Absence, quiet: &QuietPeriods<'_>, setting: Setting<'_, '_>) -> Option<Delay> {
     let delay = |read: u64| Some(quiet.delay(&operation(setting, read)?, absence.since_ns));
     let of_marked_read = absence.last_marked_read.and_then(delay).filter(|delay| delay.is_settled);
     of_marked_read.or_else(|| delay(absence.last_read))
 }
 
-/// Renames a finding to `stale-read`, with the same proof. The name of the loss goes into `also_fits`.
+/// Renames a finding to `stale-read` and puts the name of the loss first in `also_fits`. Its new diagnosis states how long the
+/// write was missed (`delay`) and the longest lag known from other reads (`lag_ns`).
 fn name_after_lag(finding: &mut Finding, absence: &Absence, delay: Delay, lag_ns: u64) {
     let name = std::mem::replace(&mut finding.anomaly.kind, STALE_READ.to_owned());
     // The finding may have only a general name, as when no single lost increment explains a counter's value.

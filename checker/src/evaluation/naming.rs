@@ -47,7 +47,8 @@ fn counts(findings: &[Finding]) -> BTreeMap<String, u64> {
     counts
 }
 
-/// Updates the counts in the stats after findings were renamed. `before` has the counts by their old names.
+/// Updates the counts in the stats after findings were renamed. `before` has the counts by their old names. Findings that were
+/// only counted are added to `undiagnosed` if no examined finding kept their name.
 ///
 /// The first `listed` findings stay listed, as does the first of each further class. The rest move to `unlisted`.
 fn recount(report: &mut Report, before: &BTreeMap<String, u64>, listed: usize) {

@@ -17,9 +17,9 @@ pub enum Obstacle<'e> {
     Finding(&'e Finding),
     /// An anomaly whose cause was not found within a limit, and may be a permitted one.
     UndiagnosedFinding(&'e Finding),
-    /// A check failed without a finding. To permit that, the user must allow the check's name.
+    /// The name of a check that failed without a finding. To permit that, the user must allow the check's name.
     FailedCheck(&'e str),
-    /// A bug in growler.
+    /// The description of a bug in growler that the evaluation hit.
     Defect(&'e str),
     /// A check left something undecided, which may hide violations. `is_partial` is true if it did decide the part that
     /// has its findings.
@@ -33,7 +33,7 @@ pub enum Obstacle<'e> {
 }
 
 /// Whether a finding that the user does not accept makes its check fail. If false, the finding may be an accepted
-/// anomaly under another name, and only makes the check undecided.
+/// anomaly under another name, and only makes the check undecided. `accepts` tests an anomaly's name.
 pub fn is_violation(finding: &Finding, accepts: &dyn Fn(&str) -> bool) -> bool {
     !may_be_permitted(finding, accepts) && !may_be_accepted_lag(finding, accepts)
 }
@@ -57,7 +57,7 @@ fn may_narrow_to(general: &str, name: &str) -> bool {
     Severity::of(name) != Severity::Service
 }
 
-/// Findings that are not permitted, but are grouped under one that is.
+/// For each permitted finding that groups others, the first of those that is not permitted.
 ///
 /// A finding of the check `api` may stand for several test cases, some with other anomaly names. Permitting the group
 /// does not permit those. Groups that a baseline has marked are skipped, because it compares each case separately.
@@ -73,13 +73,13 @@ fn hidden_by_grouping<'e>(
     })
 }
 
-/// Everything that keeps an evaluation from passing. `permits` tells whether the user accepts the anomaly of a name.
+/// Everything that keeps an evaluation from passing. `permits` returns whether the user accepts the anomaly of a name.
 pub fn obstacles<'e>(evaluation: &'e Evaluation, permits: &dyn Fn(&str) -> bool) -> Vec<Obstacle<'e>> {
     obstacles_with_baseline(evaluation, permits, &|_| false)
 }
 
-/// Like `obstacles`, for findings that a baseline has marked. `is_known` returns whether the baseline records the
-/// anomaly with a given name.
+/// Everything that keeps an evaluation from passing, once a baseline has marked its findings. Given an anomaly's name, `permits`
+/// returns whether the user allows it, and `is_known` whether the baseline records it.
 pub fn obstacles_with_baseline<'e>(
     evaluation: &'e Evaluation,
     permits: &dyn Fn(&str) -> bool,

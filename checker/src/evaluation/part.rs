@@ -16,7 +16,7 @@ use crate::history::{Event, History, Operation, Outcome, has_usable_indexes};
 use crate::transactions::CHECK;
 
 /// The events needed for these findings, which must all come from one check. `None` if the caller should use the whole
-/// history, because no part can be extracted or it would save little memory.
+/// history: the check is not `isolation`, some keys are unknown, or over half of the operations are needed.
 pub(super) fn showing(findings: &[Finding], history: &History<'_>) -> Option<Vec<Event>> {
     let operations = history.operations();
     if findings.first()?.check != CHECK || !operations.iter().all(|op| has_keys_in_steps(op.invocation)) {

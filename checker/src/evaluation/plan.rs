@@ -12,7 +12,7 @@ use crate::model::{InferError, built_in, infer_model};
 use crate::promise::{PromiseError, Terms, checks_on_terms, default_promise};
 use crate::verdict::{Budget, Check};
 
-/// What a history is checked against. The default infers it.
+/// What a history is checked against. By default, the data model is inferred and its strongest consistency model is used.
 #[derive(Debug, Clone, Default)]
 #[non_exhaustive]
 pub struct Options {
@@ -65,7 +65,8 @@ pub struct Plan {
 }
 
 impl Plan {
-    /// Chooses the checks.
+    /// Chooses the checks for a history. Unless `options` name them, infers the data model and uses its default consistency
+    /// model.
     ///
     /// # Errors
     ///
@@ -115,7 +116,8 @@ impl Plan {
         plan
     }
 
-    /// Prepares the plan for another part of the same history, by recomputing everything that depends on the events.
+    /// Prepares the plan for another part of the same history, by recomputing everything that depends on the events. Fails if
+    /// the initial value does not fit that part.
     pub(super) fn turn_to(&mut self, part: &History<'_>) -> Result<(), InitialError> {
         self.survey(part);
         if let Some((value, begun)) = &mut self.initial {

@@ -12,13 +12,13 @@ use crate::model::descriptor::FinalState;
 use crate::model::descriptor_of;
 use crate::promise::{constrains_final_state, reads_may_lag};
 
-/// The error of an operation whose client reported success, with a result that no history can hold.
+/// The error name of an operation that is recorded as indeterminate because it succeeded with a result that no history can hold.
 pub const DISCARDED_RESULT: &str = ClientFailure::UnusableResult.name();
 
 #[derive(Debug, Clone, Default)]
 pub(super) struct Responses {
     pub(super) is_none_ok: bool,
-    /// The operations that ended with [`DISCARDED_RESULT`].
+    /// The number of operations that ended with [`DISCARDED_RESULT`].
     pub(super) discarded: u64,
     pub(super) final_reads: FinalCoverage,
     count: Count,
@@ -49,13 +49,12 @@ impl Responses {
         responses
     }
 
-    /// A copy without the counts, which only the whole history can supply. Keeps `is_none_ok`, which a sample shows
-    /// too.
+    /// A copy that keeps only `is_none_ok` (no operation succeeded), which a sample shows too. The rest needs the whole history.
     pub(super) fn without_counts(&self) -> Self {
         Self { is_none_ok: self.is_none_ok, ..Self::default() }
     }
 
-    /// Adds the responses on other keys.
+    /// Adds the counts of discarded results and final reads from `other`, which covers other keys. `model` names the data model.
     pub(super) fn add(&mut self, model: &str, other: &Self) {
         self.discarded += other.discarded;
         self.add_count(descriptor_of(model).final_state, other.count.clone());

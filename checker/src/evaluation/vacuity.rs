@@ -11,7 +11,7 @@ use crate::promise::checks_for;
 use crate::verdict::Report;
 use crate::verdict::stats::{Stat, Stats};
 
-/// Checks that examine responses under every consistency model, and so cannot stand in for its main check.
+/// The names of the checks that examine responses under every consistency model, and so cannot replace the main check.
 const SECONDARY: [&str; 6] =
     [impossible_values::CHECK, "provenance", "responses", "pagination", "ttl", "availability"];
 

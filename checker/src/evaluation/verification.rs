@@ -17,7 +17,7 @@ use crate::verdict::stats::Stat;
 
 type Verifier = fn(&[Event], &str, &[Anomaly]) -> Vec<Result<(), CertificateFault>>;
 
-/// The checks that have a verifier.
+/// The name of each check that has a verifier, with that verifier.
 const VERIFIERS: [(&str, Verifier); 3] = [
     ("linearizable", certificate::verify_all),
     ("provenance", provenance::verify_all),

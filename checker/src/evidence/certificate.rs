@@ -56,7 +56,8 @@ const STEPS: u64 = 5_000_000;
 /// The step budget for one search in other models. It is lower because each step may store a state.
 const MODELLED_STEPS: u64 = 300_000;
 
-/// Verifies the certificate of one anomaly of the `linearizable` check, the first one of its key.
+/// Verifies the certificate of one anomaly of the `linearizable` check. It must be the first anomaly found on its key, because
+/// nothing is excluded from the history. `model` names the data model.
 ///
 /// # Errors
 ///
@@ -66,7 +67,7 @@ pub fn verify(events: &[Event], model: &str, anomaly: &Anomaly) -> Result<(), Ce
 }
 
 /// Verifies the certificates of all anomalies of one history, in the order in which they were found. Each is checked against
-/// the history minus what the earlier ones excluded. The results are in the same order.
+/// the history minus what the earlier ones of its key `dropped`. The results are in the same order. `model` names the data model.
 #[must_use]
 pub fn verify_all(events: &[Event], model: &str, anomalies: &[Anomaly]) -> Vec<Result<(), CertificateFault>> {
     if anomalies.is_empty() {
@@ -133,8 +134,8 @@ impl Findings<'_> {
         answers
     }
 
-    /// The failed operations whose failure some finding excludes. Maps each one's index to its position in `object` and
-    /// an indeterminate completion to replace the failure.
+    /// The failed operations that some finding's `dropped` list makes indeterminate. Maps each one's index to its position in
+    /// `self.object`, the key's operations, and an `info` completion to replace the failure.
     fn failures(&self, dropped: &[&[Dropped]]) -> BTreeMap<u64, (usize, Event)> {
         let failure = |dropped: &Dropped| {
             let index = dropped.op.filter(|_| dropped.facet == Facet::Acknowledgements)?;
@@ -146,7 +147,8 @@ impl Findings<'_> {
         dropped.iter().copied().flatten().filter_map(failure).collect()
     }
 
-    /// Verifies one anomaly, given what earlier findings excluded.
+    /// Verifies one anomaly's certificate against `object`, the operations of its key. `dropped` is what earlier findings
+    /// excluded. A model without a verifier gives `Undecided`.
     fn verify_one(
         &self,
         object: &[Operation<'_>],
@@ -213,7 +215,7 @@ impl Claim<'_> {
 }
 
 /// Verifies a certificate for any model, using only its transition function. `members` and the operations named in an error
-/// are positions in `operations`.
+/// are positions in `operations`. `steps` is the budget of each search.
 ///
 /// # Errors
 ///
@@ -254,8 +256,8 @@ fn places(
     if places.is_empty() { Err(CertificateFault::Empty) } else { Ok(places) }
 }
 
-/// Verifies a certificate of a register, and with `all_needed` also that it is minimal. Returns the remaining steps and
-/// the result.
+/// Verifies a certificate of a register, and with `all_needed` also that it is minimal. `members` are positions in `object`, the
+/// register's operations. Returns what remains of the budget `steps`, and the result.
 fn of_register(
     object: &[Operation<'_>],
     members: &[usize],

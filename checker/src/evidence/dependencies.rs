@@ -25,7 +25,8 @@ use super::error::CertificateFault;
 use crate::anomaly::{self, Anomaly, Dependency, DependencyKind};
 use crate::history::{Event, Operation, Outcome, pair};
 
-/// Verifies the anomalies that the `isolation` check found in one history. The results are in the same order.
+/// Verifies the anomalies that the `isolation` check found in one history. `model` names the data model. Returns
+/// one result per anomaly, in order: `Ok` if the history confirms it, or else why not.
 #[must_use]
 pub fn verify_all(events: &[Event], model: &str, anomalies: &[Anomaly]) -> Vec<Result<(), CertificateFault>> {
     let operations = match pair(events) {
@@ -69,7 +70,8 @@ pub fn verify_all(events: &[Event], model: &str, anomalies: &[Anomaly]) -> Vec<R
 }
 
 impl<'h> TransactionIndex<'_, 'h> {
-    /// Whether the cycle is possible, and its transactions violate the level that the anomaly `kind` rules out.
+    /// Whether all members committed, the dependencies of `found` form a cycle in some version order, and the members violate
+    /// in every order the level that the anomaly named `kind` rules out.
     fn is_cyclic_in_every_order(
         &self,
         found: &Anomaly,
@@ -135,7 +137,7 @@ impl<'h> TransactionIndex<'_, 'h> {
         })
     }
 
-    /// Whether the members show this anomaly, which is not a cycle.
+    /// Whether the members' reads and writes show the anomaly named `kind` on some key. False for a cycle or an unknown name.
     fn shows(&self, kind: &str, members: &[&Operation<'h>]) -> bool {
         let mut keys: BTreeMap<String, &Value> = BTreeMap::new();
         for (_, key, _) in members.iter().flat_map(|member| steps(member)) {
@@ -236,7 +238,7 @@ fn disagree(members: &[&Operation<'_>], key: &Value) -> bool {
     shown.any(|(element, place)| at.insert(place, element).is_some_and(|other| other != element))
 }
 
-/// Whether a cycle with these edges fits the anomaly name `kind`.
+/// Whether a cycle with these edges fits the anomaly name `kind`, judging only by the kinds of the edges and their sequence.
 fn is_called(kind: &str, steps: &[Dependency]) -> bool {
     let is_anti = |step: &Dependency| step.kind == DependencyKind::Anti;
     let missed = steps.iter().filter(|step| is_anti(step)).count();

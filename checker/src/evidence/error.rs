@@ -30,13 +30,14 @@ pub enum CertificateFault {
         /// The invocation.
         index: u64,
     },
-    /// With every other operation weakened, the members can be ordered.
+    /// Its operations show no violation. For linearizability, they can be ordered once every other operation is weakened
+    /// (made optional, and its response ignored).
     #[error(
         "the counterexample proves nothing: with every other operation weakened, its operations can be \
          ordered"
     )]
     ProvesNothing,
-    /// A member can be weakened, and the rest still cannot be ordered.
+    /// It is not minimal: the violation remains when one of its operations is weakened.
     #[error("the counterexample is not minimal: operation {index} is not needed")]
     NotNeeded {
         /// The invocation.
@@ -51,7 +52,7 @@ pub enum CertificateFault {
 }
 
 impl CertificateFault {
-    /// The step budget is exhausted.
+    /// The result of a verifier that could not decide because its search ran out of steps.
     pub(super) const SPENT: Self = Self::Undecided { why: "the verifier's step budget is exhausted" };
 
     /// Whether the certificate is wrong, which is a bug in growler. False if the verifier could not decide.

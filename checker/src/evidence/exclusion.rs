@@ -22,7 +22,7 @@ pub(super) struct Rewritten {
 }
 
 impl Rewritten {
-    /// The operation with the rewritten events.
+    /// A copy of `before` with the rewritten events. Its index and positions in the history are unchanged.
     pub(super) fn operation<'h>(&'h self, before: &Operation<'h>) -> Operation<'h> {
         Operation { invocation: &self.invocation, completion: self.completion.as_ref(), ..*before }
     }
@@ -35,13 +35,13 @@ impl Rewritten {
     }
 }
 
-/// A value that no operation writes, to stand in place of an excluded condition.
+/// A value that no operation writes. It replaces the expected value of a rejected `cas` whose condition is excluded.
 fn something_else() -> Value {
     json!({ "set aside": "whatever it asked for" })
 }
 
-/// Removes one facet from an operation; none if it does not apply. `original` is the recorded operation, and `now` is what
-/// earlier findings left of it.
+/// The events of an operation with one facet removed, or `None` if it has no such facet. `original` is the recorded operation,
+/// and `now` is what earlier findings left of it.
 fn without(original: &Operation<'_>, now: &Operation<'_>, facet: Facet) -> Option<Rewritten> {
     let mut left = Rewritten { invocation: now.invocation.clone(), completion: now.completion.cloned() };
     let was_refused = now.outcome() == Outcome::Fail;
@@ -71,7 +71,8 @@ fn without(original: &Operation<'_>, now: &Operation<'_>, facet: Facet) -> Optio
     Some(left)
 }
 
-/// For each finding of one register, the positions of the operations that it changes, and their new events.
+/// For each finding of one register, given by its exclusions: the positions in `operations` of those that it changes, and their
+/// new events, which include the changes of earlier findings. An exclusion that names no operation applies to all.
 pub(super) fn changes(operations: &[Operation<'_>], findings: &[&[Dropped]]) -> Vec<Vec<(usize, Rewritten)>> {
     let mut now: HashMap<usize, Rewritten> = HashMap::new();
     let mut change = |place: usize, facet| {

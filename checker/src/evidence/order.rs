@@ -27,7 +27,7 @@ pub enum OrderFault {
     /// It names an unknown operation, or one without an effect or an observation.
     #[error("the order names {name}, which is not an operation with an effect or an observation")]
     Stranger {
-        /// The name.
+        /// The position or index that the order contains.
         name: u64,
     },
     /// It names an operation twice.

@@ -16,11 +16,12 @@ use crate::anomaly;
 use crate::history::{self, Event, Operation, Outcome, by_key, pair};
 use crate::verdict::Anomaly;
 
-/// Why a bank's balances cannot be verified.
+/// The undecided result for a bank read that is not shown to exceed the total balance, whose initial value is unknown.
 const NO_TOTAL: CertificateFault =
     CertificateFault::Undecided { why: "the history does not give the total balance" };
 
-/// Verifies the anomalies that the `provenance` check found in one history. The results are in the same order.
+/// Verifies the anomalies that the `provenance` check found in one history. `model` names the data model. Returns
+/// one result per anomaly, in order: `Ok` if the history confirms it, or else why not.
 #[must_use]
 pub fn verify_all(events: &[Event], model: &str, anomalies: &[Anomaly]) -> Vec<Result<(), CertificateFault>> {
     let operations = match pair(events) {
@@ -50,7 +51,8 @@ pub fn verify_all(events: &[Event], model: &str, anomalies: &[Anomaly]) -> Vec<R
     anomalies.iter().map(verify).collect()
 }
 
-/// Whether a response cannot be explained by the operations that were invoked before it and did not fail.
+/// Whether the response of `answer` has a value that its key's operations (`object`) cannot have produced. Only those count
+/// that did not fail and were invoked before it completed. False if `answer` is indeterminate.
 fn is_unexplained(object: &[Operation<'_>], model: &str, answer: &Operation<'_>) -> bool {
     let Some(end) = answer.ret.filter(|_| answer.outcome() != Outcome::Info) else { return false };
     let counts = |other: &&Operation<'_>| other.outcome() != Outcome::Fail && other.call < end;
@@ -80,7 +82,8 @@ fn is_unexplained(object: &[Operation<'_>], model: &str, answer: &Operation<'_>)
     }
 }
 
-/// Whether a sum is within the bounds of these increments and is a multiple of their greatest common divisor.
+/// Whether `sum` lies between the least and the greatest subset sum of `deltas`, and is a multiple of their greatest common
+/// divisor. Every subset sum passes, but so may other numbers.
 fn is_a_sum(sum: i128, deltas: &[i128]) -> bool {
     let least: i128 = deltas.iter().filter(|&&delta| delta < 0).sum();
     let greatest: i128 = deltas.iter().filter(|&&delta| delta > 0).sum();
@@ -88,7 +91,7 @@ fn is_a_sum(sum: i128, deltas: &[i128]) -> bool {
     (least..=greatest).contains(&sum) && (sum == 0 || (step != 0 && sum % step == 0))
 }
 
-/// Whether a string is an optional put followed by appends. Works backwards from its end.
+/// Whether `text` is at most one of `puts` followed by any number of `appends`, each of which may repeat.
 fn is_made_of(text: &str, puts: &[&str], appends: &HashSet<&str>) -> bool {
     let longest = appends.iter().map(|append| append.len()).max().unwrap_or(0);
     let mut ends = vec![false; text.len() + 1];
@@ -115,7 +118,7 @@ fn brings<'h>(model: &str, operation: &Operation<'h>) -> Vec<(Option<&'h Value>,
     }
 }
 
-/// The values in a response that need a writer, each with its register if the object has several.
+/// The values in a response that some operation must have written, each with its register if the object has several.
 fn shows<'h>(model: &str, answer: &Operation<'h>) -> Vec<(Option<&'h Value>, &'h Value)> {
     let result = ok_result(answer);
     let is_there = |value: &&'h Value| !value.is_null();
@@ -142,7 +145,7 @@ fn shows<'h>(model: &str, answer: &Operation<'h>) -> Vec<(Option<&'h Value>, &'h
     }
 }
 
-/// The register and the value of each step of one kind, except null values.
+/// The register and the value of each step in a transaction's `list` whose function is `sort` (`r` or `w`), except null values.
 fn steps<'h>(list: &'h Value, sort: &str) -> Vec<(Option<&'h Value>, &'h Value)> {
     let step = |step: &'h Value| match step.as_array()?.as_slice() {
         [f, register, value] if f == sort && !value.is_null() => Some((Some(register), value)),
@@ -159,8 +162,9 @@ fn written<'h>(operation: &Operation<'h>) -> Option<&'h Value> {
     }
 }
 
-/// Whether one account in a read holds more than the total of a snapshot. An error if the only member is not shown to
-/// be wrong: the verifier does not know the initial balances, so it cannot decide.
+/// Whether a member shows a balance above the smallest total of a snapshot (a strongly consistent, atomic read of all accounts).
+/// With several members, the snapshot must be one of them. With one, it may be any in `object`, and a negative answer becomes
+/// the error `Undecided`, because the verifier does not know the initial balances.
 fn has_too_much(object: &[Operation<'_>], members: &[&Operation<'_>]) -> Result<bool, CertificateFault> {
     let balances = |read: &Operation<'_>| -> Option<Vec<i128>> {
         ok_result(read)?.as_object()?.values().map(integer).collect()
@@ -182,7 +186,7 @@ fn has_too_much(object: &[Operation<'_>], members: &[&Operation<'_>]) -> Result<
     }
 }
 
-/// The name of a version.
+/// A version that a response reports: a dot such as `n1:3`, a number, or a timestamp in nanoseconds with its node.
 #[derive(PartialEq, Eq, Hash, Clone)]
 enum Version {
     Dot(String),
@@ -195,7 +199,8 @@ fn same_sort(one: &Version, other: &Version) -> bool {
     std::mem::discriminant(one) == std::mem::discriminant(other)
 }
 
-/// The versions in a response; none if it has no version information.
+/// The versions in a successful response: all dots of its version vector, or its one number or timestamp. `None` if the
+/// operation did not succeed, or reports no version in a known form.
 fn versions(answer: &Operation<'_>) -> Option<Vec<Version>> {
     let extra = answer.completion.filter(|_| answer.outcome() == Outcome::Ok)?.extra();
     match (&extra.version, &extra.timestamp) {
@@ -230,7 +235,8 @@ fn writes<'o, 'h>(object: &'o [Operation<'h>]) -> impl Iterator<Item = (&'o Oper
     happened.filter_map(|operation| Some((operation, written(operation)?)))
 }
 
-/// Whether a version has a name that no other version of the object can have.
+/// Whether a version identifies one write of the object: always for a dot, never for a timestamp, and for a number only if no
+/// write may have deleted the object.
 fn is_unique(object: &[Operation<'_>], version: &Version) -> bool {
     match version {
         Version::Dot(_) => true,
@@ -245,7 +251,8 @@ fn is_made(object: &[Operation<'_>], version: &Version, like: impl Fn(&Value) ->
         && writes(object).any(|(write, value)| like(value) && version_of(write).as_ref() == Some(version))
 }
 
-/// Whether no write of the returned value can have created any of the returned versions.
+/// Whether no write of the value that the read `answer` returned can have created any of the versions that it returned. For a
+/// read of null, all versions must come from acknowledged writes of other values. False if it reports no version information.
 fn has_foreign_version(object: &[Operation<'_>], answer: &Operation<'_>) -> bool {
     let (Some(shown), Some(value), Some(end)) = (versions(answer), read(answer), answer.ret) else {
         return false;

@@ -54,7 +54,8 @@ pub(super) struct Effect<'h> {
     pub(super) sets: Option<&'h Value>,
 }
 
-/// An operation's effect at full strength; none if it has no effect and no observation.
+/// An operation's precondition and written value as recorded, by the table in the header. `None` if it has no effect and no
+/// observation.
 pub(super) fn recorded<'h>(operation: &Operation<'h>) -> Option<Effect<'h>> {
     let outcome = operation.outcome();
     let observed = operation.observed();
@@ -85,7 +86,8 @@ pub(super) fn recorded<'h>(operation: &Operation<'h>) -> Option<Effect<'h>> {
     }
 }
 
-/// An operation's weak form: a write keeps its effect and its condition, but loses what it observed.
+/// An operation's weak form: a write keeps its effect and its condition, but loses what it observed. `None` for a read or a
+/// failed operation.
 pub(super) fn weakened<'h>(operation: &Operation<'h>) -> Option<Effect<'h>> {
     match (operation.f(), operation.outcome()) {
         ("write", Outcome::Ok | Outcome::Info) => {

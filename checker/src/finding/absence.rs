@@ -24,10 +24,10 @@ use crate::history::{Operation, Outcome};
 /// A write that is still missing after this many times the longest known lag is not explained by that lag.
 const LAG_MARGIN: u64 = 3;
 
-/// Where replicas lag at all, one may be this far behind another, however little the earlier reads lagged.
+/// For this long after a write or a heal, a replica may lack the write, provided that any read lagged, however briefly.
 const ORDINARY_LAG: Duration = Duration::from_millis(500);
 
-/// This many of the last reads are searched for one that is marked as final.
+/// How many of the last reads that miss a write are searched for one that is marked as final.
 const LAST_READS: usize = 64;
 
 /// What a check knows about a write that reads miss. Operations are given by their indexes.
@@ -83,7 +83,8 @@ pub(crate) enum Fate {
     },
 }
 
-/// Decides between lag and a loss. `lag_ns` is the longest known lag, and None if no read is known or allowed to lag.
+/// Decides by the header's table whether a missed write is late, lost, or possibly either.
+/// `lag_ns` is the longest known lag, and None if no read is known or allowed to lag.
 pub(crate) fn fate(course: Course, delay: Delay, lag_ns: Option<u64>) -> Fate {
     let is_within_lag = lag_ns.is_some_and(|lag_ns| delay.since_write_ns < lag_ns.saturating_mul(LAG_MARGIN));
     let replicas_may_differ = lag_ns.is_some() && Duration::from_nanos(delay.quiet_ns) < ORDINARY_LAG;
@@ -110,7 +111,8 @@ impl Course {
 }
 
 impl Absence {
-    /// The record of a read that misses a write which a later read shows.
+    /// The record of a write, `missed`, that `read` lacks and a later read shows. Its lag is the time from the acknowledgement to
+    /// the read's invocation, or 0 if the write was not acknowledged.
     pub(crate) fn temporary(missed: &Operation<'_>, read: &Operation<'_>) -> Self {
         let since_ns = since_ns(missed);
         // An indeterminate write may have been applied just before the read, so it measures no lag.
@@ -140,8 +142,8 @@ impl Absence {
         Some(Self { course, missed: missed.index, since_ns, last_read, last_marked_read, lag_ns: None })
     }
 
-    /// Combines the records of two findings that are merged. The stronger evidence of a loss wins. A loss without a
-    /// record is certain, so if only one finding has a record, it is kept only if its write was recovered.
+    /// Combines the records of two findings that are merged. The stronger evidence of a loss wins, with the longer lag. A
+    /// loss without a record is certain, so if only one finding has a record, it is kept only if its write was recovered.
     pub(crate) fn merged(one: Option<Self>, other: Option<Self>) -> Option<Self> {
         let (Some(one), Some(other)) = (one, other) else {
             return one.or(other).filter(|only| only.course == Course::Recovered);

@@ -69,13 +69,13 @@ pub(crate) enum Persistence {
 }
 
 impl Persistence {
-    /// The persistence of a state that this many responses showed, and that no later one contradicts. A single response
-    /// may come from a lagging replica, and a write that was overwritten cannot be seen again.
+    /// The persistence of a wrong state that this many responses showed, and that no later one contradicts: `Permanent` with two
+    /// or more, unless the missed write `is_overwritten` and so cannot be seen again. Otherwise `Unknown`.
     pub(crate) fn without_recovery(responses: usize, is_overwritten: bool) -> Self {
         if responses >= Self::RESPONSES && !is_overwritten { Self::Permanent } else { Self::Unknown }
     }
 
-    /// The number of responses that it takes to show a permanent state.
+    /// How many responses must show a wrong state, with no later one right, for it to count as permanent.
     pub(crate) const RESPONSES: usize = 2;
 }
 
@@ -120,7 +120,7 @@ impl Cause {
     }
 }
 
-/// The causes that fit some evidence.
+/// The possible causes of a wrong response: the one that names the finding, and the others that also fit the evidence.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Causes {
     /// The one that names the finding.
@@ -160,8 +160,8 @@ pub(crate) fn causes(evidence: Evidence) -> Causes {
     Causes { main, also_fits: fitting.collect() }
 }
 
-/// Renames a stale read that was a final read, after the system had settled, so that lag cannot explain it. The name is
-/// `diverged` if the nodes disagree, else the first other cause in `also_fits`, else `lost-write`.
+/// The anomaly name for a final read that misses a write after the system had settled, so that lag cannot explain it:
+/// `diverged` if the nodes disagree, else the first name in `also_fits` other than `stale-read`, else `lost-write`.
 pub(crate) fn name_in_final_state(do_nodes_disagree: bool, also_fits: &[String]) -> &str {
     let mut lasting = also_fits.iter().map(String::as_str).filter(|&name| name != STALE_READ);
     if do_nodes_disagree { DIVERGED } else { lasting.next().unwrap_or(LOST_WRITE) }

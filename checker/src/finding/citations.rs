@@ -5,7 +5,7 @@
 use super::op::Cites;
 use super::{Finding, Op};
 
-/// The indexes of the operations that a finding's explanation may name.
+/// The indexes of the operations that a finding's facts and diagnosis cite, unsorted and possibly repeated.
 #[must_use]
 pub fn cited_operations(finding: &Finding) -> Vec<u64> {
     let mut indexes = Vec::new();

@@ -8,8 +8,8 @@ use super::facts::object::ObjectFacts;
 use super::{Facts, Finding, Severity, Verification};
 use crate::anomaly::{PHANTOM_VALUE, STALE_READ};
 
-/// Findings of one class have the same effect on the verdict, whichever anomalies `--allow` permits. So a shortened
-/// list of findings must keep one of each class.
+/// The properties that decide a finding's effect on the verdict. Findings with equal classes have the same effect, whichever
+/// anomalies `--allow` permits. So a shortened list of findings must keep one of each class.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct FindingClass {
     names: Vec<String>,
@@ -52,7 +52,8 @@ pub(crate) fn is_lag(finding: &Finding) -> bool {
     finding.name() == STALE_READ || (is_cycle && finding.also_fits.iter().any(|name| name == STALE_READ))
 }
 
-/// Whether an anomaly says that the stored state has changed for good.
+/// Whether the anomaly with this name means that the stored state has changed for good: its severity is at least `Corrupt`, and
+/// it is not `phantom-value`.
 pub(crate) fn is_lasting(name: &str) -> bool {
     Severity::of(name) >= Severity::Corrupt && name != PHANTOM_VALUE
 }

@@ -137,7 +137,7 @@ pub enum Expected {
     Elements(Elements),
 }
 
-/// The values that a counter or a balance may have. Both ends are included.
+/// The range of values that a counter or a balance may have. Both ends are included.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(from = "bank::Range", into = "bank::Range")]
 pub struct Range {
@@ -191,7 +191,8 @@ impl From<Range> for bank::Range {
     }
 }
 
-/// The range that a response is outside of, and the sum that leads to it.
+/// A counter value or balance that lies outside its allowed range, and how that range is computed: from a start value, plus the
+/// changes that the response must or may include.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Bounds {
     pub read: u64,
@@ -210,15 +211,15 @@ pub struct Bounds {
 }
 
 impl Bounds {
-    /// How far the response is outside: negative below, positive above.
+    /// How far the observed value is outside the allowed range: negative below, positive above.
     #[must_use]
     pub fn gap(&self) -> i128 {
         self.range.gap(self.observed.0)
     }
 }
 
-/// Increments of a counter, or debits and credits of an account. A few are `listed`, as (operation, amount); the rest
-/// are only counted.
+/// Some increments of a counter, or debits and credits of an account: their count, and the range of their sum. If there are
+/// only a few, all are `listed` as (operation, amount); otherwise none is.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Changes {
     pub count: usize,
@@ -275,7 +276,8 @@ pub struct Leg {
     pub is_included: Option<bool>,
 }
 
-/// A read of a set: the finding's element among its neighbours, in the order of their first writes.
+/// A wrong read of a set, for a table: the element that the finding is about (`subject`), and `rows` for it and its neighbours
+/// in the order of their first writes.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Elements {
     pub read: u64,

@@ -13,7 +13,7 @@ use crate::history::{OPEN_ACCOUNT, Operation, Outcome};
 
 const INITIAL: &str = "the initial state";
 
-/// Elements of a list that are quoted on each side of one that matters.
+/// How many elements of a shortened list are quoted on each side of one that the finding is about.
 const NEIGHBOURS: usize = 2;
 
 /// A list of at most this length is quoted whole.
@@ -48,12 +48,13 @@ impl<'a, 'h> Narrator<'a, 'h> {
         self.find(op).map_or_else(|| INITIAL.to_owned(), phrase)
     }
 
-    /// `process 3`, or `the initial state`.
+    /// Names who performed an operation: `process 3`, or `the initial state` if `op` is not in the history.
     pub(crate) fn who(&self, op: Op) -> String {
         self.or_initial(op, wording::who)
     }
 
-    /// `process 3 read 5 (0.951 s to 0.958 s)`, for any `predicate` such as `read 5`.
+    /// A clause made of who performed `op`, the `predicate`, and when: `process 3 read 5 (0.951 s to 0.958 s)` for `read 5`. If
+    /// `op` is not in the history, the subject is `the initial state` and there are no times.
     pub(crate) fn did(&self, op: Op, predicate: &str) -> String {
         match self.find(op) {
             Some(operation) => format!("{} {predicate} {}", wording::who(operation), self.when(operation)),
@@ -61,23 +62,25 @@ impl<'a, 'h> Narrator<'a, 'h> {
         }
     }
 
-    /// The operation as a clause with its own verb: `process 3 changed 6 to 7 (0.951 s to 0.958 s)`. `value` is what it
-    /// wrote, which only the initial state needs: `the initial state was 6`.
+    /// A clause that describes any operation: `process 3 changed 6 to 7 (0.951 s to 0.958 s)`. `value` is used only if `op` is
+    /// not in the history, and so is the initial state: `the initial state was 6`.
     pub(crate) fn wrote(&self, op: Op, value: &Value) -> String {
         self.find(op).map_or_else(|| format!("{INITIAL} was {}", shown(Some(value))), |_| self.clause(op))
     }
 
-    /// The operation as a clause with its own verb: `process 3 read 5 (0.951 s to 0.958 s)`.
+    /// A clause that says who did what, with which outcome, and when: `process 3 read 5 (0.951 s to 0.958 s)`. If `op` is not in
+    /// the history, it is `the initial state was given`.
     pub(crate) fn clause(&self, op: Op) -> String {
         self.find(op).map_or_else(|| format!("{INITIAL} was given"), |found| self.did(op, &predicate(found)))
     }
 
-    /// The operation as a noun: `process 3's write of 5 (0.951 s to 0.958 s)`.
+    /// A noun phrase for an operation: `process 3's write of 5 (0.951 s to 0.958 s)`, or `the initial state`.
     pub(crate) fn noun(&self, op: Op) -> String {
         self.or_initial(op, |found| format!("{}'s {} {}", wording::who(found), noun(found), self.when(found)))
     }
 
-    /// The API call: `PutItem by client 3 (0.951 s to 0.958 s)`.
+    /// A noun phrase for an operation's API call: `PutItem by client 3 (0.951 s to 0.958 s)`. If no call is recorded, the
+    /// operation's function is named instead. If `op` is not in the history, it is `the initial state`.
     pub(crate) fn call(&self, op: Op) -> String {
         self.or_initial(op, |found| {
             let api = found.api().map_or_else(|| format!("`{}`", found.f()), str::to_owned);
@@ -85,7 +88,7 @@ impl<'a, 'h> Narrator<'a, 'h> {
         })
     }
 
-    /// `(0.951 s to 0.958 s)`, or `(events 4 to 5)`.
+    /// An operation's interval in parentheses: `(0.951 s to 0.958 s)`, or `(events 4 to 5)` if the history has no times.
     pub(crate) fn when(&self, operation: &Operation<'_>) -> String {
         wording::when(operation, self.timed)
     }
@@ -142,7 +145,8 @@ fn action(operation: &Operation<'_>) -> (&'static str, &'static str, String) {
     }
 }
 
-/// A transaction's steps. Any of them may be the one concerned, so only long values are shortened.
+/// Quotes a transaction's steps as a list, from its result or else its argument. Shortens each long step, and replaces those
+/// after the first `MOST_STEPS` with `…`.
 fn quoted_steps(operation: &Operation<'_>) -> String {
     let steps = operation.result().filter(|steps| steps.is_array()).unwrap_or(operation.argument());
     let Some(steps) = steps.as_array() else { return shown(Some(steps)) };
@@ -206,7 +210,8 @@ fn predicate(operation: &Operation<'_>) -> String {
     }
 }
 
-/// The predicate of an operation that records a DynamoDB request. None for any other.
+/// Describes an operation that records a DynamoDB request, as a clause without its subject: `sent`, a summary of the request, and
+/// its outcome, error or first returned item. `None` for any other operation.
 fn request_predicate(operation: &Operation<'_>) -> Option<String> {
     let recorded = is_request(operation.f()).then(|| operation.invocation.value.parse::<Recorded>())?;
     let response = operation.result().unwrap_or(&Value::Null);
@@ -221,7 +226,8 @@ fn request_predicate(operation: &Operation<'_>) -> Option<String> {
     Some(format!("sent {}{outcome}", recorded.ok()?.request.summary()))
 }
 
-/// Like `predicate`, for a call of a custom model. The function's name means nothing to growler, so it is quoted.
+/// Describes a call of a custom model, as a clause without its subject: `called`, the quoted name of the function, its argument
+/// if any, and its result or outcome.
 fn custom_predicate(operation: &Operation<'_>, call: CustomCall<'_>) -> String {
     let with =
         if call.argument.is_null() { String::new() } else { format!(" with {}", shown(Some(call.argument))) };

@@ -45,7 +45,7 @@ pub enum NoteKind {
 }
 
 impl NoteKind {
-    /// How a note of this kind begins.
+    /// The prefix that a note of this kind is displayed with, such as `not tested: `. Empty for some kinds.
     pub(crate) const fn label(self) -> &'static str {
         match self {
             Self::BlindSpot => "blind spot: ",
@@ -62,7 +62,7 @@ impl Note {
         Self { kind, text: text.into() }
     }
 
-    /// A note of no special kind.
+    /// A note of the kind `Remark`, which is displayed without a prefix.
     pub fn remark(text: impl Into<String>) -> Self {
         Self::new(NoteKind::Remark, text)
     }

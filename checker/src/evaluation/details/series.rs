@@ -72,7 +72,7 @@ pub(super) fn changes_by_account<'h>(operations: &[Operation<'h>]) -> BTreeMap<S
     changes
 }
 
-/// The operations on one number, by invocation.
+/// The changes of one counter or account and the responses that show its value, each in order of invocation.
 #[derive(Debug)]
 pub struct Series<'h> {
     pub(super) changes: Vec<Change<'h>>,
@@ -81,7 +81,7 @@ pub struct Series<'h> {
 }
 
 impl<'h> Series<'h> {
-    /// The series of the counter with this key. `None` if an increment is not an integer.
+    /// The series of the counter with this key, without failed operations. `None` if an increment is not an integer.
     #[must_use]
     pub fn of_counter(operations: &[Operation<'h>], key: Option<&Key>) -> Option<Self> {
         let of_key = operations.iter().filter(|op| op.key() == key && op.outcome() != Outcome::Fail);
@@ -94,7 +94,7 @@ impl<'h> Series<'h> {
         })
     }
 
-    /// The series of one account of a bank, from the operations that were invoked before `until` completed.
+    /// The series of one account of a bank, from the operations on the key of `until` that were invoked before it completed.
     #[must_use]
     pub fn of_account(operations: &[Operation<'h>], account: &str, until: &Operation<'_>) -> Self {
         let operations = &operations[..operations.partition_point(|op| Some(op.call) < until.ret)];
@@ -145,8 +145,8 @@ impl<'h> Series<'h> {
         band
     }
 
-    /// The responses to try as a base for `read`: the last ones that precede it, latest first. A few of the earliest
-    /// responses follow, because later errors cannot have affected them.
+    /// The responses to try as a base for `read`: the last ones that precede it, latest first. A few of the earliest that
+    /// precede it follow, because later errors cannot have affected them.
     pub(super) fn bases_before(&self, read: &Operation<'_>) -> impl Iterator<Item = Base<'h>> {
         let before = self.observations.iter().rev().filter(|seen| precedes(&seen.op, read));
         before
@@ -156,7 +156,8 @@ impl<'h> Series<'h> {
             .map(|seen| Base::Observed(*seen))
     }
 
-    /// The bounds from the first of the bases that the response contradicts.
+    /// The allowed range and how it arises, for the first of `bases` whose range excludes the value of `seen`. `None` if no
+    /// base's range does.
     pub(super) fn violated(
         &self,
         seen: &Observation<'_>,
@@ -203,7 +204,8 @@ impl<'h> Base<'h> {
     }
 }
 
-/// The range of one response, and the changes that make it.
+/// The range of values that one response may show, with its base and the changes that it must (`certain`) or may
+/// (`possible`) include.
 #[derive(Debug)]
 pub(super) struct Sum<'h> {
     pub(super) base: Base<'h>,

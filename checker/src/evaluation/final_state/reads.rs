@@ -24,7 +24,7 @@ pub(super) struct FinalReads<'h> {
     /// In order of invocation.
     by_object: FxHashMap<Object<'h>, Vec<Operation<'h>>>,
     indexes: FxHashSet<u64>,
-    /// The final reads that are wrong about an object.
+    /// The index of each blamed read, with the object that it is wrong about.
     blamed: FxHashSet<(u64, Object<'h>)>,
 }
 
@@ -103,14 +103,15 @@ impl<'h> FinalReads<'h> {
         is_final.then_some(objects)
     }
 
-    /// Records that a final read is wrong, so that it is not used as evidence that a write survived. Does nothing for
-    /// sets, because a read that lacks one element is still evidence for the others.
+    /// Blames a final read for the objects that it shares with the operation that it `missed` (all of its objects if `None`), so
+    /// that it is not used as evidence that a write survived. Does nothing for sets, because a read that lacks one element is
+    /// still evidence for the others.
     pub(super) fn blame(&mut self, read: &Operation<'h>, missed: Option<&Operation<'h>>) {
         let objects = self.objects_of(read, missed).filter(|_| !self.is_set);
         self.blamed.extend(objects.into_iter().flatten().map(|object| (read.index, object)));
     }
 
-    /// The first final read of an object that disagrees with this one, and is not blamed.
+    /// The first final read of an object that shows another value than `read` does, and is not blamed.
     pub(super) fn disagreeing(&self, object: &Object<'h>, read: &Operation<'h>) -> Option<&Operation<'h>> {
         let own = shown(read, object)?;
         let mut trusted =
@@ -154,8 +155,8 @@ fn is_strong_read(state: FinalState<'_>, operation: &Operation<'_>) -> bool {
     has_strong_response(operation) && !writes(state, operation)
 }
 
-/// Whether an operation succeeded with a strongly consistent response. The read that only states the initial values
-/// does not count.
+/// Whether an operation succeeded with a strongly consistent response. Replica reads, and the read that only states the
+/// initial values, do not count.
 pub(super) fn has_strong_response(operation: &Operation<'_>) -> bool {
     let is_ignored = operation.is_eventual() || operation.is_replica_read() || operation.is_initial();
     operation.outcome() == Outcome::Ok && !is_ignored

@@ -47,7 +47,7 @@ pub(super) enum Node {
     Value(Symbol),
     /// Some plain value of the tree with this root.
     Tree(Symbol),
-    /// Some plain value of a tree with this foot (none: its root is written blindly) that leads nowhere.
+    /// Some plain value of a tree with this foot (none: its root is written blindly) that leads to no kept value but `ABSENT`.
     Pool(Option<Symbol>),
 }
 
@@ -69,7 +69,7 @@ pub(super) struct Edge {
 pub(super) struct WriteGroup {
     /// The required previous place; none for blind writes.
     pub(super) from: Option<Node>,
-    /// By the end of their intervals.
+    /// The writes, sorted by the end of their intervals.
     pub(super) writes: Vec<Timed>,
     /// The earliest call in each suffix of `writes`.
     pub(super) first_call: Vec<usize>,
@@ -87,7 +87,7 @@ pub(super) struct Timed {
     pub(super) member: Option<usize>,
 }
 
-/// A member at full strength.
+/// A member as it was recorded: its precondition, the value that it writes, its interval, and whether it must take effect.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Member {
     pub(super) need: Need<Symbol>,
@@ -97,7 +97,7 @@ pub(super) struct Member {
     pub(super) must: bool,
 }
 
-/// The reduced history.
+/// A register's history, reduced to the members of one certificate and a graph of the weakened writes that can affect them.
 #[derive(Debug)]
 pub(super) struct Outline {
     /// The members; none for one without an effect or an observation.
@@ -224,7 +224,8 @@ impl Forest {
         forest
     }
 
-    /// Finds the roots of a plain value and of all plain values on the way to it.
+    /// Stores the root of a plain value, and of each plain value between the two, in `self.root`. Stores `NEVER` for values that
+    /// depend on a cycle or on an unwritten value. Does nothing for a kept value.
     fn find_root(&mut self, value: Symbol) {
         let mut way = Vec::new();
         let mut at = value;
@@ -248,7 +249,7 @@ impl Forest {
         }
     }
 
-    /// The tree of a plain value that can be written.
+    /// The tree that contains a value. `None` if the value is kept or can never be written.
     fn tree_of(&self, value: Symbol) -> Option<Node> {
         let root = self.root[value as usize];
         (!self.kept[value as usize] && root != Self::NEVER).then_some(Node::Tree(root))
@@ -366,8 +367,8 @@ impl<'w> OutlineBuilder<'w> {
 }
 
 impl WriteGroup {
-    /// Sorts the writes by their ends. Drops a write if another with the same `unit` has an interval that contains its
-    /// own.
+    /// Prepares the group for the search: sorts the writes by their ends, and fills in `is_alone` and `first_call`. Drops a write
+    /// if another that uses up the same resource (`unit`) has an interval that contains its own.
     fn settle(&mut self) {
         let writes = &mut self.writes;
         writes.sort_by_key(|write| (write.unit, write.call, std::cmp::Reverse(write.ret)));

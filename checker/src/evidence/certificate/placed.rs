@@ -3,7 +3,7 @@
 
 use smallvec::SmallVec;
 
-/// A compact set of positions in call order: a complete prefix, and a few after it.
+/// The positions of the members in a partial linearization: all below `first_open`, and the later ones in `further`.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Default)]
 pub(super) struct Placed {
     first_open: usize,
@@ -23,7 +23,7 @@ impl Placed {
         all
     }
 
-    /// The positions below `all` that are not placed yet.
+    /// The positions below `all` that are not in the set, in ascending order.
     pub(super) fn open(&self, all: usize) -> impl Iterator<Item = usize> {
         (self.first_open..all).filter(|place| !self.further.contains(place))
     }

@@ -34,20 +34,21 @@ use super::placed::Placed;
 use super::symbols::{ABSENT, Symbol};
 use crate::evidence::register_semantics::Need;
 
-/// The step budget is exhausted.
+/// The error of a search that gave up at a limit, usually its budget of steps.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Exhausted;
 
-/// Takes one step from the budget.
+/// Decrements the search budget `steps`. Fails if it is already 0.
 pub(super) fn spend(steps: &mut u64) -> Result<(), Exhausted> {
     *steps = steps.checked_sub(1).ok_or(Exhausted)?;
     Ok(())
 }
 
-/// The search gives up on paths longer than this.
+/// The most weak writes on one path. A longer path ends the search with `Exhausted`.
 const LONGEST_WAY: usize = 400;
 
-/// Whether the members can be ordered, with all other operations and the member `weakened` in weak form. Decrements `steps`.
+/// Whether the members have a linearization when all other operations are weakened, and also the member at position `weakened`.
+/// Deducts its work from the budget `steps`. Fails if that runs out, or a path grows too long.
 pub(super) fn linearizable(
     outline: &Outline,
     weakened: Option<usize>,
@@ -93,7 +94,7 @@ struct Search<'a> {
 }
 
 impl Search<'_> {
-    /// Whether this partial linearization can be completed. Iterative, because there may be thousands of members.
+    /// Whether `begin` can be extended to include every required member. Iterative, because there may be thousands of members.
     fn complete(&mut self, begin: State) -> Result<bool, Exhausted> {
         let mut open = vec![Next::Here(begin)];
         while let Some(next) = open.pop() {
@@ -129,7 +130,7 @@ impl Search<'_> {
         Ok(false)
     }
 
-    /// The states that satisfy a member's precondition and that weak writes can reach.
+    /// The states that satisfy a member's precondition and that weak writes can reach from `here` by the moment `deadline`.
     fn ways_to_meet(
         &mut self,
         member: Member,
@@ -145,7 +146,8 @@ impl Search<'_> {
         }
     }
 
-    /// The states that weak writes can reach in which the register does not hold `value`.
+    /// The states in which the register does not hold `value`, and that zero or more weak writes can reach from the start of
+    /// `journey` by its deadline.
     fn ways_away(&mut self, value: Symbol, journey: &mut PathSearch<'_>) -> Result<Vec<State>, Exhausted> {
         let mut ways = Vec::new();
         if journey.here.place != Node::Value(value) {
@@ -160,7 +162,8 @@ impl Search<'_> {
         Ok(ways)
     }
 
-    /// The states that weak writes can reach in which the register is at `goal`.
+    /// The states in which the register is at `goal`, and that zero or more weak writes can reach from the start of `journey` by
+    /// its deadline. If a path uses up no write that could be needed later, only its state is returned.
     fn ways(&mut self, goal: Node, journey: &mut PathSearch<'_>) -> Result<Vec<State>, Exhausted> {
         if goal == journey.here.place
             || (journey.through.is_empty() && self.has_spare_write(goal, journey))
@@ -214,7 +217,8 @@ impl Search<'_> {
         }
     }
 
-    /// Adds a state to `ways` for each timed write of the group `family` that is worth trying.
+    /// Adds to `ways` the state at `goal` after each unused timed write of the group `family` that can follow `before` by
+    /// `deadline`. Skips a write if one that ends earlier can be taken no later.
     fn timed(
         &mut self,
         family: &WriteGroup,
@@ -245,7 +249,7 @@ impl Search<'_> {
         Ok(())
     }
 
-    /// Whether a blind write of `goal` can be taken now, and ends before the member is called.
+    /// Whether an unused, timed blind write of `goal` ends between the start of `journey` and the call of the member after it.
     fn has_spare_write(&self, goal: Node, journey: &PathSearch<'_>) -> bool {
         let PathSearch { here, call, .. } = *journey;
         let families = self.outline.families.get(&goal).into_iter().flatten();
@@ -256,7 +260,8 @@ impl Search<'_> {
         })
     }
 
-    /// Whether `goal` can be reached from `here`, or from a blind write, using only non-members' edges that are `is_plentiful`.
+    /// Whether `goal` can be reached from `here`, or from a blind write, using only non-members' edges that can be taken once
+    /// per member, and so are never used up.
     fn is_free(&mut self, goal: Node, here: Node) -> Result<bool, Exhausted> {
         let mut seen = HashSet::from([goal]);
         let mut open = vec![goal];
@@ -282,7 +287,7 @@ impl Search<'_> {
         step.count as usize >= self.outline.members.len()
     }
 
-    /// Whether a weak write is available: it belongs to a non-member or to the weakened member.
+    /// Whether a weak write is available, given the `member` that it belongs to: a non-member (`None`) or the weakened member.
     fn is_weak(&self, member: Option<usize>) -> bool {
         member.is_none() || member == self.weakened
     }

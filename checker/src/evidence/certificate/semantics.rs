@@ -60,7 +60,8 @@ pub(super) struct Weak<O> {
     pub(super) brings: Vec<WrittenValue>,
 }
 
-/// Identifies a written value, together with the part of the object or the kind of write.
+/// Identifies what a write wrote, so that writes of the same value can be found. It is a register and a value for
+/// `multi-register`, and otherwise a value and a number for the kind of write.
 pub(super) type WrittenValue = (Symbol, Symbol);
 
 impl<O> Interpretation<O> {
@@ -84,7 +85,8 @@ impl<O> Interpretation<O> {
     }
 }
 
-/// Interprets an operation of a model. The slice lists the values that are excluded from its response.
+/// A model's function that gives an operation's full and weak forms, or `None` if it has no effect or observation. The slice
+/// lists the values that are excluded from its response, and `Symbols` interns values.
 pub(super) type Reading<O> =
     for<'h> fn(&Operation<'h>, &[&'h Value], &mut Symbols<'h>) -> Option<Interpretation<O>>;
 
@@ -92,7 +94,7 @@ pub(super) type Reading<O> =
 #[derive(Default)]
 pub(super) struct Excluded {
     pub(super) dropped: Vec<Dropped>,
-    /// The operations that may take effect once more, at any time after their invocations.
+    /// The indexes of the operations that may take effect once more, at any time after their invocations.
     pub(super) repeated: Vec<u64>,
 }
 

@@ -8,7 +8,7 @@ use super::CertificateFault;
 use super::search::Exhausted;
 use crate::specification::Job;
 
-/// A certificate's total budget, in budgets of one search. Most searches take very few steps.
+/// The step budget of all searches for one certificate, as a multiple of the budget of one search. Most take very few steps.
 const LONG_SEARCHES: u64 = 4;
 
 /// An operation at full strength, and what weakening leaves of it.

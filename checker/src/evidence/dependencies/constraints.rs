@@ -8,7 +8,7 @@ use crate::evidence::error::CertificateFault;
 /// An ordered pair of events: the first comes before the second.
 pub(super) type Before = (usize, usize);
 
-/// A transitively closed relation, as a bit matrix.
+/// The known "comes before" relation between events, kept transitively closed in a bit matrix. It may be cyclic.
 #[derive(Clone)]
 pub(super) struct Closure {
     rows: Vec<Vec<u64>>,

@@ -12,7 +12,7 @@ use crate::anomaly;
 use crate::evidence::error::CertificateFault;
 use crate::history::{Operation, Outcome};
 
-/// The most transactions to verify, since the number of constraints is quadratic in it.
+/// The most members of a cycle that can be verified; with more, the result is undecided. The constraints grow quadratically.
 const MOST: usize = 1_000;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -23,8 +23,8 @@ enum Model {
     Serial,
 }
 
-/// The model that an anomaly rules out, and the order that the model must respect: 0 for none, 1 for sessions, 2 for
-/// real time per key, and 3 for real time.
+/// The isolation level that the anomaly named `kind` rules out, and the order that the level must respect: 0 for none, 1 for
+/// sessions, 2 for real time per key, and 3 for real time. `None` for an anomaly that this module cannot verify.
 fn level(kind: &str) -> Option<(Model, usize)> {
     let family = |names: [&str; 4], model| Some((model, names.iter().position(|name| *name == kind)?));
     match kind {
@@ -36,7 +36,8 @@ fn level(kind: &str) -> Option<(Model, usize)> {
     }
 }
 
-/// Whether no execution of these transactions satisfies the level that the anomaly `kind` rules out.
+/// Whether no execution of these transactions satisfies the level that the anomaly `kind` rules out. False for a `kind`
+/// that this module cannot verify. Fails as undecided if there are too many members or the search runs out of steps.
 pub(super) fn is_violated<'h>(
     history: &TransactionIndex<'_, 'h>,
     kind: &str,
@@ -95,7 +96,8 @@ pub(super) fn is_violated<'h>(
     Ok(!execution.order.can_satisfy(execution.choices)?)
 }
 
-/// Member `n` commits at event `n` and starts at event `start + n`.
+/// The constraints collected so far on the order of the members' starts and commits. Member `n` commits at event `n` and starts
+/// at event `start + n`; `start` is 0 if a transaction is a single event.
 struct Execution<'t, 'a, 'h> {
     history: &'t TransactionIndex<'a, 'h>,
     members: &'t [&'t Operation<'h>],
@@ -105,8 +107,9 @@ struct Execution<'t, 'a, 'h> {
 }
 
 impl Execution<'_, '_, '_> {
-    /// Adds the constraints between the members `one` and `other`: their real-time order, if the level respects it, and that
-    /// writers of one key do not overlap. `within` is the order that `level` returns.
+    /// Adds the constraints between the members `one` and `other`: their real-time order, if the level respects it, and under
+    /// snapshot isolation that writers of one key do not overlap. `within` says where real time counts: 0 nowhere, 1 within a
+    /// session, 2 between transactions that share a key, 3 everywhere.
     fn pair(&mut self, one: usize, other: usize, within: usize) {
         let (first, second) = (self.members[one], self.members[other]);
         let mut shared = steps(first);
@@ -167,7 +170,8 @@ fn is_unique(history: &TransactionIndex<'_, '_>, key: &Value, value: &Value) -> 
         == 1
 }
 
-/// Whether a dependency would hold in some version order.
+/// Whether a write-write dependency or an anti-dependency from `before` to `after` would hold in some version order. False for
+/// other kinds of dependency.
 pub(super) fn is_possible(step: &anomaly::Dependency, before: &Operation<'_>, after: &Operation<'_>) -> bool {
     let Some(key) = &step.key else { return false };
     let wrote = |operation, value| writes(operation, key).contains(&value);

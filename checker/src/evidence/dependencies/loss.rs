@@ -45,7 +45,8 @@ impl<'h> Write<'_, '_, 'h> {
         is_other.then(|| reads(reader, self.key).into_iter().filter_map(|seen| self.position(seen)).max())?
     }
 
-    /// Whether a transaction began after the write was acknowledged or read, and returned a state without it.
+    /// Whether `reader` succeeded, began after the write was acknowledged or a member read it, and returned a state that lacks
+    /// the write: a list without the element, or an older value of the register.
     fn is_missed_by(&self, reader: &Operation<'h>) -> bool {
         let earlier = self.members.iter().filter(|member| precedes(member, reader));
         let position = earlier.filter_map(|member| self.seen_by(member)).max();
@@ -62,7 +63,8 @@ impl<'h> Write<'_, '_, 'h> {
             && reads(reader, self.key).into_iter().any(lacks)
     }
 
-    /// Whether the register held `seen` before this write.
+    /// Whether the register certainly held `seen` before this write: the writer read it, a member read or wrote it before the
+    /// writer began, or it is null and the register is never deleted.
     fn is_newer_than(&self, seen: &Value) -> bool {
         let had_before = |member: &&Operation<'h>| {
             let has_read = member.outcome() == Outcome::Ok && reads(member, self.key).contains(&seen);

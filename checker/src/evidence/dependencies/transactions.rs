@@ -1,7 +1,7 @@
 //! The verifier's own interpretation of transactions: their steps, who wrote each value, and which of them committed.
 //!
 //! This is part of the verifier of transactional anomalies. A *member* is a transaction that an anomaly cites. A read of a list
-//! may return only its *tail*, with the number of elements that it skipped. A *position* (`place`) counts from the start of the
+//! may return only its *tail*, with the number of elements that it skipped. A *position* counts from the start of the
 //! whole list.
 
 use std::cell::OnceCell;
@@ -12,7 +12,7 @@ use serde_json::Value;
 use crate::evidence::error::CertificateFault;
 use crate::history::{Operation, Outcome};
 
-/// The longest chain of indeterminate readers that `took_place` follows.
+/// The longest chain of indeterminate transactions, each reading a write of the last, that is followed to show a commit.
 const LINKS: usize = 4;
 
 /// One step of a transaction: a function, a key and a value.
@@ -62,8 +62,8 @@ impl<'h> ListPositions<'h> {
         }
     }
 
-    /// Whether the list that ends with `shown` may have `value` at `place`, where other reads show it. `began` is the
-    /// event at which its append was invoked.
+    /// Whether the list with the tail `shown`, after `skipped` elements, may have `value` at `place`, where other reads show it.
+    /// `began` is the position in the history at which the append of `value` was invoked.
     ///
     /// The list is reconstructed backwards from overlapping reads. Where no read reaches further back, the value may be
     /// there only if its append began before the first read of that tail completed.
@@ -117,8 +117,8 @@ pub(super) fn part(seen: &Value) -> Option<(usize, &[Value])> {
 /// A key, the value read, and the reader's own earlier writes to that key.
 type ObservedRead<'h> = (&'h Value, &'h Value, Vec<&'h Value>);
 
-/// A transaction's reads. For an indeterminate one, these are the values that its conditions required, valid if it
-/// committed.
+/// A transaction's reads, in order; none if it failed or is eventually consistent. For an indeterminate one, these are the
+/// non-null values that its conditions required, valid if it committed.
 pub(super) fn answers<'h>(operation: &Operation<'h>) -> Vec<ObservedRead<'h>> {
     let is_observed = |seen: &Value| match operation.outcome() {
         Outcome::Ok => !operation.is_eventual(),
@@ -180,7 +180,7 @@ impl<'a, 'h> TransactionIndex<'a, 'h> {
         writers.get(&(key, value)).map_or(&[], Vec::as_slice)
     }
 
-    /// The positions of a list's elements, if some read returns only its tail.
+    /// The positions of the elements of the list at `key`, as committed reads show them. `None` if every read returns it whole.
     fn places(&self, key: &Value) -> Option<&ListPositions<'h>> {
         let places = self.places.get_or_init(|| {
             let mut places: HashMap<&Value, ListPositions<'_>> = HashMap::new();
@@ -220,8 +220,8 @@ impl<'a, 'h> TransactionIndex<'a, 'h> {
         places.get(key)
     }
 
-    /// The position at which any read shows `value`, for a read that omits the first `skipped` elements. `None` if it
-    /// omits nothing, if no read shows the value, or if this read's list has another element there.
+    /// The lowest position at which any read of `key` shows `value`, for use with a read that returns the tail `shown` after
+    /// `skipped` elements. `None` if that read skips nothing, no read shows the value, or its list has another element there.
     fn elsewhere(&self, key: &Value, skipped: usize, shown: &[Value], value: &Value) -> Option<usize> {
         let places = self.places(key).filter(|_| skipped > 0)?;
         let place = *places.of.get(value)?;
@@ -254,7 +254,8 @@ impl<'a, 'h> TransactionIndex<'a, 'h> {
         self.includes(key, seen, value) == Some(false)
     }
 
-    /// The position of an element in the list that a read returned.
+    /// The first position of the element `value` in the list at `key`, given the read `seen`. If that read returns only a tail,
+    /// other reads may supply the position, which can then lie outside the tail. `None` if it is unknown.
     fn place(&self, key: &Value, seen: &Value, value: &Value) -> Option<usize> {
         let (skipped, shown) = part(seen)?;
         let here = shown.iter().position(|element| element == value).map(|at| at + skipped);
@@ -271,7 +272,7 @@ impl<'a, 'h> TransactionIndex<'a, 'h> {
         })
     }
 
-    /// Whether a member read the writer's appends out of order.
+    /// Whether a member's read of `key` has one of the writer's appends, but does not have an earlier one of them before it.
     pub(super) fn is_reordered(
         &self,
         writer: &Operation<'_>,
@@ -306,17 +307,18 @@ impl<'a, 'h> TransactionIndex<'a, 'h> {
         })
     }
 
-    /// Whether a transaction reads a list of which some read shows only the end.
+    /// Whether a transaction reads a list of which some read in the history returns only the tail.
     pub(super) fn is_partial(&self, reader: &Operation<'h>) -> bool {
         steps(reader).into_iter().any(|(f, key, _)| is_read(f) && self.places(key).is_some())
     }
 
-    /// Whether a transaction certainly committed: it was acknowledged, or one of its writes was read.
+    /// Whether a transaction certainly committed: it was acknowledged, or a committed transaction read one of its writes.
     pub(super) fn happened(&self, operation: &Operation<'h>) -> bool {
         self.took_place(operation, LINKS)
     }
 
-    /// Like `happened`, following a chain of at most `links` indeterminate readers.
+    /// Whether a transaction certainly committed: it was acknowledged, or an acknowledged transaction read one of its writes,
+    /// directly or through a chain of at most `links` indeterminate readers.
     fn took_place(&self, operation: &Operation<'h>, links: usize) -> bool {
         let is_reader = |other: &Operation<'h>| {
             other.outcome() == Outcome::Ok

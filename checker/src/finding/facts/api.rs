@@ -16,8 +16,8 @@ use crate::finding::op::{Cites, facts};
 
 facts! {
     enum ApiFacts {
-        /// `features` are those of the suspected request. `reproduced`: the counterexample was sent as it stands, and
-        /// showed the difference again. Otherwise the model derived it from the history.
+        /// The server differs from the model. `features` are the API features that the suspected request uses. `reproduced`: the
+        /// counterexample was sent unchanged and showed the difference again. Otherwise the model derived it from the history.
         Mismatch { kind: Kind, features: Features, reproduced: bool, counterexample: Counterexample },
     }
 }
@@ -40,7 +40,7 @@ pub struct Counterexample {
 }
 
 impl Counterexample {
-    /// How the request in this position ended, if not as on DynamoDB.
+    /// How the request at position `at` in `requests` ended. `None` unless it is an earlier one that did not end as on DynamoDB.
     fn irregularity(&self, at: usize) -> Option<Irregularity> {
         self.irregular.iter().find(|(position, _)| *position == at).map(|(_, irregularity)| *irregularity)
     }
@@ -130,7 +130,8 @@ impl ApiFacts {
     }
 }
 
-/// What is wrong, as a sentence without its full stop.
+/// The first sentence of a finding's explanation, without its full stop. It states the `kind` of difference and, for most kinds,
+/// the API `features` that the suspected request uses.
 #[must_use]
 pub fn headline(kind: Kind, features: Features) -> String {
     match kind {

@@ -52,7 +52,8 @@ facts! {
     struct Range { least: Amount, most: Amount }
 }
 
-/// A sum of balances. In JSON it is a number, or a string of digits if it needs more than 64 bits.
+/// A balance, a counter's value, a change or a sum of these. In JSON it is a number, or a string of digits if it does not
+/// fit an `i64`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Amount(pub i128);
 
@@ -95,7 +96,8 @@ impl fmt::Display for Range {
 }
 
 impl Reading {
-    /// `process 1 read 10 in account a and 10 in account b (…), where the transfers allow only 7 and 13`.
+    /// A clause about the read: `process 1 read 10 in account a and 10 in account b (…), where the transfers allow only 7 and
+    /// 13`. The last part needs a range for every balance. Without balances, it is the general description of the read.
     fn clause(&self, text: &Narrator<'_, '_>) -> String {
         if self.balances.is_empty() {
             return text.clause(self.read);
@@ -120,8 +122,8 @@ impl Reading {
         format!("{}. {link} {}.", capitalised(&text.clause(earlier)), self.clause(text))
     }
 
-    /// Like `after`, for a `transfer` that the read lacks. If the transfer was not acknowledged, missing it is wrong
-    /// only because an earlier read showed it, so that read is described too.
+    /// Sentences about a `transfer`, if given, and the read that lacks it. Unless the transfer was acknowledged, missing it is
+    /// wrong only because an earlier read showed it, so the latest such read in the anomaly's context is described too.
     fn lacking(&self, transfer: Option<Op>, text: &Narrator<'_, '_>, anomaly: &Anomaly) -> String {
         let sentence = self.after(transfer, text);
         if transfer.and_then(|op| text.outcome(op)) == Some(Outcome::Ok) {

@@ -49,14 +49,15 @@ facts! {
 }
 
 impl Regional {
-    /// `process 3 wrote 17 (0.951 s to 0.958 s) in region east`.
+    /// A clause that describes the operation and its region: `process 3 wrote 17 (0.951 s to 0.958 s) in region east`.
     fn clause(&self, text: &Narrator<'_, '_>) -> String {
         format!("{} in region {}", text.clause(self.op), clipped(&self.region))
     }
 }
 
 impl Written {
-    /// `process 3 wrote 17 (0.951 s to 0.958 s)`, also for one write of a transaction.
+    /// A clause that describes this one write or delete, even if it is part of a transaction, and says if it failed or is
+    /// indeterminate: `process 3 wrote 17 (0.951 s to 0.958 s)`.
     fn clause(&self, text: &Narrator<'_, '_>) -> String {
         let (verb, past, object) = match &self.value {
             Value::Null => ("delete", "deleted", "the item".to_owned()),
@@ -72,7 +73,8 @@ impl Written {
 }
 
 impl Restore {
-    /// `Process 0 restored the table as of 0.006 s (…), and the copy has 3`, for a `predicate` such as `has 3`.
+    /// A sentence about the restore, and its backup if any, that ends with `predicate`. For `has 3`, it is `Process 0 restored
+    /// the table as of 0.006 s (…), and the copy has 3.`
     fn sentence(&self, predicate: &str, text: &Narrator<'_, '_>) -> String {
         let restored = match (self.backup, self.time_ns) {
             (Some(backup), _) => {

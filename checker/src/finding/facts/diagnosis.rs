@@ -62,7 +62,8 @@ facts! {
     /// How a write was reported as not applied.
     choice Rejection { Unprocessed, Throttled, Cancelled }
 
-    /// The last response about a counter, and the sum of the increments acknowledged before it.
+    /// The last response about a counter, the value that it `observed`, and the `expected` sum of the increments acknowledged
+    /// before it.
     struct Shortfall { read: Op, expected: i64, observed: i64 }
 }
 
@@ -106,7 +107,8 @@ impl DiagnosisFacts {
     }
 
     /// The sentence for this cause. `anomaly.explanation` must already hold the general sentence, which states the
-    /// proof. The result includes that sentence wherever the cause alone would not show the violation.
+    /// proof. The result includes that sentence wherever the cause alone would not show the violation. If the finding is
+    /// named after another cause, the result is the general sentence followed by this cause as an alternative.
     pub(super) fn explain(&self, text: &Narrator<'_, '_>, anomaly: &Anomaly) -> String {
         let general = &anomaly.explanation;
         if anomaly.kind != self.name() {
@@ -281,7 +283,7 @@ impl DiagnosisFacts {
     }
 }
 
-/// `key 7` or `key g0/01`, for a key that a transaction names. Null is the only object of a history.
+/// A noun phrase for a key given as JSON: `key 7` or `key g0/01`. Null stands for the single object of a history without keys.
 fn named_value(key: &Value) -> String {
     match key {
         Value::Null => named(None),

@@ -107,7 +107,7 @@ facts! {
         missing_count: usize,
     }
 
-    /// A store's own timestamp. The node breaks ties.
+    /// The timestamp that a last-writer-wins store gave a write. The node breaks ties.
     struct Timestamp {
         ns: i64,
         node: String,
@@ -121,7 +121,7 @@ facts! {
         FinalReads,
     }
 
-    /// An operation in a chain of causes.
+    /// One operation in a chain of operations that each causally follow the one before.
     struct CausalStep {
         /// How it follows the step before it. The first has none.
         link: Option<CausalLink>,
@@ -155,7 +155,7 @@ impl EventualFacts {
         }
     }
 
-    /// The write that one of two diverged replicas missed.
+    /// The write that only one of two disagreeing final reads reflects. `None` if it is unknown, or for any other rule.
     pub(crate) fn missed_write(&self) -> Option<Op> {
         match *self {
             Self::Diverged { missed, .. } | Self::SetsDiverged { missed, .. } => missed,
@@ -163,7 +163,7 @@ impl EventualFacts {
         }
     }
 
-    /// The final reads of the key, if the finding is about its final state and it has any.
+    /// The final reads of the key that these facts list. Empty for a rule without a `final_reads` field.
     #[must_use]
     pub fn final_reads(&self) -> &[Op] {
         match self {

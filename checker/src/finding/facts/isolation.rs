@@ -47,10 +47,10 @@ facts! {
         read: Read,
         /// The write of the value that `read` found in a register, if it completed before the lost one began.
         older: Option<Write>,
-        /// A later write that took the lost one's place. In a list, it is a later append that `read` returned. In a
+        /// A later write that replaced the lost one. In a list, it is a later append that `read` returned. In a
         /// register, it is the write by which the transaction of `read` replaced the older value.
         successor: Option<Write>,
-        /// The reads of the key that began after the write was last seen, or acknowledged. None of them returned it.
+        /// How many reads of the key began after the write was last seen, or acknowledged. None of them returned it.
         later_reads: usize,
     }
 
@@ -68,7 +68,7 @@ impl<T: Cites> Cites for Box<T> {
 }
 
 impl IsolationFacts {
-    /// The cycle in its proof.
+    /// The dependency cycle in the proof, including one that a lost write leads to. `None` if there is none.
     #[must_use]
     pub fn cycle(&self) -> Option<&Cycle> {
         match self {
@@ -78,8 +78,8 @@ impl IsolationFacts {
         }
     }
 
-    /// Visits each value that was written or read, with its key. Only registers have initial values, so a list's elements
-    /// need no visit.
+    /// Calls `visit` with the key and the value of each write, read and phantom value in these facts, so that it can replace the
+    /// value. A list that was read is passed whole, not element by element.
     pub(crate) fn each_value(&mut self, visit: &mut dyn FnMut(&Value, &mut Value)) {
         self.each(|write: &mut Write| visit(&write.key, &mut write.value));
         self.each(|read: &mut Read| visit(&read.key, &mut read.observed));

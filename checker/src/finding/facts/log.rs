@@ -37,19 +37,19 @@ facts! {
     /// A record in the response to an append or a poll. An append may not know its offset.
     struct Sighting { op: Op, offset: Option<u64>, value: Value }
 
-    /// A poll that lacks a record. `instead` is its first record at or after that offset; a final poll that found the end
-    /// of the log has none.
+    /// A poll that read from the offset `from` and lacks a record. `instead` is its first record at or after the missing one's
+    /// offset; a final poll that found the end of the log has none.
     struct Miss { poll: Op, from: u64, instead: Option<Sighting> }
 }
 
 impl Sighting {
-    /// `17 at offset 4`.
+    /// A phrase for the record: `17 at offset 4`, or only the value if the offset is unknown.
     fn record(&self) -> String {
         let value = quoted(&self.value);
         self.offset.map_or_else(|| value.clone(), |offset| format!("{value} at offset {offset}"))
     }
 
-    /// `process 3 appended 17 at offset 4 (0.951 s to 0.958 s)`.
+    /// A clause that says who appended or polled the record: `process 3 appended 17 at offset 4 (0.951 s to 0.958 s)`.
     fn clause(&self, text: &Narrator<'_, '_>) -> String {
         let is_poll = text.find(self.op).is_some_and(|operation| operation.f() == POLL);
         text.did(self.op, &format!("{} {}", if is_poll { "polled" } else { "appended" }, self.record()))

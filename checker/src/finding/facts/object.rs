@@ -112,7 +112,7 @@ impl Proof {
         }
     }
 
-    /// The clauses of its operations. The omitted ones are only counted.
+    /// Describes the proof's operations in clauses joined by semicolons, after a count of the omitted ones, if any.
     fn clauses(&self, text: &Narrator<'_, '_>) -> String {
         let operations = self.operations.iter().filter_map(|&op| text.find(op));
         let written = operations.filter_map(|operation| match operation.f() {
@@ -189,7 +189,7 @@ impl Miss {
     }
 }
 
-/// How many reads agree, as the end of a sentence.
+/// The end of a sentence that says that no later read contradicts a state and, for two or more `reads`, how many showed it.
 fn agreeing(reads: usize) -> String {
     match reads {
         0 | 1 => "no later read shows otherwise".to_owned(),
@@ -210,7 +210,7 @@ impl ObjectFacts {
         capitalised(&sentence.or_else(|| self.about_order(text)).unwrap_or_default())
     }
 
-    /// A sentence that lists the operations of the proof which the facts do not cite. Empty if there are none.
+    /// A space and a sentence that lists the operations of the proof which the facts do not cite. Empty if there are none.
     fn rest_of_proof(&self, text: &Narrator<'_, '_>, anomaly: &Anomaly) -> String {
         let mut rest = anomaly.ops.clone();
         self.clone().each(|op: &mut Op| rest.retain(|&index| Some(index) != op.index()));

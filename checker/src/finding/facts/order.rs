@@ -21,7 +21,7 @@ facts! {
         Overdraft { transfer: Op, respects: Respects },
     }
 
-    /// The order that a serial order must respect.
+    /// Which order of the operations a serial order must preserve: none, each client's own, or real time.
     choice Respects { Nothing, Sessions, RealTime }
 }
 
@@ -68,7 +68,7 @@ impl OrderFacts {
 }
 
 impl Respects {
-    /// The relative clause that follows "order of the transfers" in a sentence, with a leading space.
+    /// The relative clause that follows "order of the transfers" in a sentence, with a leading space. Empty for `Nothing`.
     fn clause(self) -> &'static str {
         match self {
             Self::Nothing => "",
@@ -81,7 +81,8 @@ impl Respects {
 const SNAPSHOTS_SHOWN: usize = 4;
 const ACCOUNTS_SHOWN: usize = 6;
 
-/// A clause for each snapshot, with only the accounts that `transfer` names and those in which the snapshots differ.
+/// A clause for each snapshot, with only the accounts that `transfer` names and the first few in which the snapshots differ. If
+/// there are no such accounts, each snapshot is described whole.
 fn differences(snapshots: &[Op], transfer: Option<Op>, text: &Narrator<'_, '_>) -> Vec<String> {
     let balances = |op: &Op| text.find(*op)?.result()?.as_object();
     let all: Vec<_> = snapshots.iter().filter_map(balances).collect();

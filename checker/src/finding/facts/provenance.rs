@@ -29,10 +29,10 @@ facts! {
         ConflictingVersions { earlier: Versioned, observed: Versioned },
     }
 
-    /// A value in a response.
+    /// A value, `observed`, in the response of `read`. `register` is set if a transaction read it from that register.
     struct Observation { read: Op, role: Role, register: Option<Value>, observed: Value }
 
-    /// Where a value is in a response.
+    /// Which part of a response holds a value.
     choice Role { Value, Element, Substring, OldImage, Condition, Token }
 
     /// A value that a read returned, with its version or timestamp.

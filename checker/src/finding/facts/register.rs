@@ -73,10 +73,10 @@ facts! {
         NoOrder { op: Op, response: Response },
     }
 
-    /// A part of a response.
+    /// What a response asserts: a read's value, a condition's outcome, an old image, or whether a write was applied.
     choice Response { Read, Condition, OldImage, Acknowledgement }
 
-    /// What is known of the write of a value that was observed too early.
+    /// What is known of the write of a value that was observed although it had not been written.
     enum Source {
         /// No operation wrote the value to this key. `elsewhere` wrote it to another key.
         Nobody { elsewhere: Option<Op> },
@@ -92,7 +92,7 @@ facts! {
     /// `read` observed the older value `observed`.
     struct Missed { read: Op, observed: Value, newer: Op, expected: Value, order: Order }
 
-    /// Why the observed value is the older one.
+    /// The evidence that the value which a response observed is older than the write that it missed.
     enum Order {
         /// A chain of conditions or old images shows that the newer value replaced the observed one.
         Replaced {},
@@ -137,7 +137,8 @@ impl Account<'_, '_, '_> {
         self.text.clause(self.mention(op))
     }
 
-    /// The clause of an operation that wrote or observed this value.
+    /// A clause that describes `op`, which wrote or observed `value`, and marks it as mentioned. The value is used only if `op`
+    /// is the initial state.
     fn showed(&self, op: Op, value: &Value) -> String {
         self.text.wrote(self.mention(op), value)
     }
@@ -393,7 +394,7 @@ impl Account<'_, '_, '_> {
     }
 }
 
-/// `the value was 5`, or `the item was absent`.
+/// A clause that states a register's value: `the value was 5`, or `the item was absent` for null.
 fn state(value: &Value) -> String {
     match value {
         Value::Null => "the item was absent".to_owned(),

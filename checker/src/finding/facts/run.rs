@@ -33,7 +33,7 @@ facts! {
         GoodputLost { surge_from_ns: u64, surge_to_ns: u64, deadline_ns: u64, before: Period, after: Period },
     }
 
-    /// The requests that completed in one period. Goodput is in requests per second.
+    /// Figures for the requests that completed before or after a surge in load. Goodput is in requests per second.
     struct Period { goodput: f64, requests: u64, failed: u64, mean_latency_ns: u64 }
 }
 

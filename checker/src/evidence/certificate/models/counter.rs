@@ -35,7 +35,7 @@ use crate::evidence::{integer, ok_result};
 use crate::history::{Moment, Operation, Outcome};
 use crate::specification::{END, Job};
 
-/// What an operation did to the sum.
+/// What an operation observed of the counter's sum, and what it then added.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(in super::super) struct Count {
     /// The sum that it observed before adding, if any.
@@ -63,16 +63,17 @@ pub(in super::super) fn read<'h>(
     }
 }
 
-/// Up to this many looks, every pair is tested for a sum out of bounds.
+/// With at most this many looks, each pair is first tested for sums that differ by more or less than the increments allow.
 const FEW_LOOKS: usize = 4;
 
-/// How many subsets the narrow search follows for each look and moment.
+/// How many subsets of the open increments the first, incomplete search follows for each look and moment.
 const NARROW: usize = 2;
 
-/// How many increments are scanned per step of the budget.
+/// How many increments can be scanned for the cost of one step of the search budget.
 const ADDITIONS_A_STEP: usize = 64;
 
-/// Whether the strong operations can be ordered, with any of the weak ones between them.
+/// Whether the strong operations have a linearization, with any of the weak ones between them. Deducts its work from the budget
+/// `steps`, and fails if that runs out.
 pub(in super::super) fn can_be_ordered(
     strong: &[&Job<Count>],
     weak: &[&Job<Count>],
@@ -211,7 +212,8 @@ impl Search<'_> {
 }
 
 impl Gap {
-    /// For each suffix of `open`, the subset sums of that suffix together with `may`. The last entry is `may` alone.
+    /// Entry `i` holds the subset sums of the still open increments in `open[i..]` together with the optional ones that end
+    /// in the gap (`may`). The last entry is for `may` alone.
     fn rests(&self, steps: &mut u64) -> Result<Vec<Sums>, Exhausted> {
         let rest = |from: usize| {
             let open = self.open[from..].iter().map(|sort| (sort.adds, sort.ids.len() as i128));
@@ -220,8 +222,9 @@ impl Gap {
         (0..=self.open.len()).map(rest).collect()
     }
 
-    /// Adds to `found` the subsets of the open increments, from group `from` on, that add up to `sum` together with
-    /// some of `may`. It selects no more optional increments than needed, since an unused one can still apply later.
+    /// Adds to `found`, up to `self.width` in all, the subsets of the open increments from group `from` on that add up to `sum`
+    /// together with some that end in the gap. Each is a list of ids that starts with `selected`, the choice from earlier
+    /// groups. `rests` comes from `Gap::rests`. No more optional increments are selected than needed, since they can apply later.
     fn select(
         &self,
         from: usize,
@@ -271,7 +274,7 @@ impl<'a> Additions<'a> {
         Self { last_end: last_end.collect(), ending, all }
     }
 
-    /// The increments that are open at some moment in `from..=to`.
+    /// The increments whose intervals overlap `from..=to`, each with its id: its position in `all`.
     fn between(&self, from: Moment, to: Moment) -> impl Iterator<Item = (u32, &'a Job<Count>)> {
         let (ending, lasting) = self.all.split_at(self.ending);
         let first = self.last_end.partition_point(|&end| end < from);
@@ -281,7 +284,7 @@ impl<'a> Additions<'a> {
         numbered.filter(move |(_, job)| job.ret >= from)
     }
 
-    /// The moments in `from..=to` at which to try a look, latest first.
+    /// The moments in `from..=to` at which to try a look, latest first: `from`, and each later call of an increment.
     fn moments(&self, from: Moment, to: Moment) -> Vec<Moment> {
         let calls = self.between(from, to).map(|(_, job)| job.call).filter(|&call| call > from);
         let mut moments: Vec<Moment> = calls.chain([from]).collect();
@@ -289,7 +292,7 @@ impl<'a> Additions<'a> {
         moments
     }
 
-    /// The increments that can apply between `here` and `moment`.
+    /// The increments not yet applied in the search state `here` that can apply from its moment until `moment`.
     fn gap(&self, here: &Configuration, moment: Moment, steps: &mut u64) -> Result<Gap, Exhausted> {
         let mut gap = Gap { sum: here.sum, may: BTreeMap::new(), width: usize::MAX, open: Vec::new() };
         let mut open: Vec<(bool, i128, Moment, u32)> = Vec::new();

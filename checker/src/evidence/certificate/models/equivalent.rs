@@ -16,7 +16,7 @@ use crate::specification::{END, Job};
 /// Weak operations that differ in their intervals alone.
 #[derive(Debug, Default)]
 pub(super) struct EquivalenceClass {
-    /// By the end of their intervals.
+    /// The operations, sorted by the end of their intervals.
     all: Vec<Weak>,
     /// The earliest call in each suffix of `all`.
     first_call: Vec<Moment>,
@@ -62,8 +62,8 @@ impl EquivalenceClass {
         Self { all, first_call }
     }
 
-    /// The candidates to try from `now` until `deadline`, except those in `used` (sorted) and those that ended before
-    /// `since`.
+    /// The candidates to try, each with its earliest moment in `now..=deadline`. Skips those whose ids are in `used` (sorted),
+    /// those that ended before `since`, and those that cannot be taken earlier than one that ends first.
     pub(super) fn worth_a_try(
         &self,
         since: Moment,

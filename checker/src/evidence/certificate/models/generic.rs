@@ -17,7 +17,8 @@ use super::visited::{Used, Visited, using};
 use crate::history::Moment;
 use crate::specification::{Job, Model};
 
-/// Whether the strong operations can be ordered, with any of the weak ones between them.
+/// Whether the strong operations have a linearization, with any of the weak ones between them. Deducts its work from the budget
+/// `steps`, and fails if that runs out.
 pub(in super::super) fn can_be_ordered<M: Model>(
     model: &M,
     strong: &[&Job<M::Op>],
@@ -102,7 +103,7 @@ impl<M: Model> Search<'_, M> {
         Ok(false)
     }
 
-    /// Places all invoked reads that match the current state.
+    /// Linearizes in `here` every pending required read that is in progress at its moment and matches its state.
     fn look(&self, here: &mut Configuration<M::State>, steps: &mut u64) -> Result<(), Exhausted> {
         let open = here.placed.open(self.musts.len()).take_while(|&at| self.musts[at].call <= here.now);
         for at in open.collect::<Vec<_>>() {

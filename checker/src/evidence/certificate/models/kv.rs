@@ -44,7 +44,8 @@ pub(in super::super) fn read<'h>(
     Some(Interpretation::free(full, brings))
 }
 
-/// Whether the strong operations can be ordered, with any of the weak ones between them.
+/// Whether the strong operations have a linearization, with any of the weak ones between them. Deducts its work from the budget
+/// `steps`, and fails if that runs out.
 pub(in super::super) fn can_be_ordered(
     strong: &[&Job<KvOp>],
     weak: &[&Job<KvOp>],

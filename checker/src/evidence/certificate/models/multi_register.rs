@@ -63,10 +63,11 @@ pub(in super::super) fn read<'h>(
     Some(Interpretation { full: Txn(full), weak: Some(weak).filter(|weak| !weak.brings.is_empty()) })
 }
 
-/// Represents all values that no member read.
+/// The one symbol that replaces every written value that no member read.
 const UNREAD: Symbol = Symbol::MAX;
 
-/// Whether the strong operations can be ordered, with any of the weak ones between them.
+/// Whether the strong operations have a linearization, with any of the weak ones between them. Deducts its work from the budget
+/// `steps`, and fails if that runs out.
 pub(in super::super) fn can_be_ordered(
     strong: &[&Job<Txn>],
     weak: &[&Job<Txn>],

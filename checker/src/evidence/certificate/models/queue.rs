@@ -99,7 +99,9 @@ fn drain<'h>(
     Interpretation { full: QueueEffect::Steps(steps, loose), weak: Some(weak) }
 }
 
-/// Like `read`, but a weakened dequeue removes its own element, at any moment.
+/// The strong and weak forms of an operation on a queue whose elements are unique. Unlike in `read`, a weakened successful
+/// dequeue removes its own element, at any moment. `excluded` has the values that earlier findings excluded from a drain's
+/// result. `None` if the operation has no meaning for a queue.
 pub(in super::super) fn read_unique<'h>(
     operation: &Operation<'h>,
     excluded: &[&'h Value],
@@ -120,8 +122,8 @@ pub(in super::super) fn are_unique(operations: &[Operation<'_>]) -> bool {
 }
 
 /// The operations that can affect the `members`: the members themselves, operations on an element that a member names,
-/// and indeterminate dequeues and drains. This is valid for both kinds of queue, but only if a weakened dequeue removes
-/// its own element.
+/// and dequeues and drains without a result. `members` are positions in `operations`. This is valid for FIFO and unordered
+/// queues, but only if a weakened dequeue removes its own element.
 pub(in super::super) fn relevant<'h>(operations: &[Operation<'h>], members: &[usize]) -> Vec<Operation<'h>> {
     let elements = |operation: &Operation<'h>| match (operation.f(), operation.outcome(), operation.result())
     {
@@ -140,7 +142,8 @@ pub(in super::super) fn relevant<'h>(operations: &[Operation<'h>], members: &[us
     operations.iter().zip(is_member).filter(is_relevant).map(|(operation, _)| *operation).collect()
 }
 
-/// Whether the strong operations can be ordered, with any of the weak ones between them.
+/// Whether the strong operations have a linearization, with any of the weak ones between them. Deducts its work from the budget
+/// `steps`, and fails if that runs out.
 pub(in super::super) fn can_be_ordered(
     strong: &[&Job<QueueEffect>],
     weak: &[&Job<QueueEffect>],
@@ -263,7 +266,7 @@ impl Search<'_> {
         weak.chain(musts).collect()
     }
 
-    /// The state after the required enqueue `at`.
+    /// The search state that follows `here` when the required enqueue at position `at` in `entering` comes next.
     fn entry(&self, here: &Configuration, at: usize) -> Configuration {
         let back = here.back.max(self.entering[at].call);
         Configuration { entered: here.entered.and(at), back, ..here.clone() }

@@ -32,7 +32,7 @@ use crate::specification::{Job, Model};
 /// What an operation did to the set, or saw of it.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(in super::super) enum SetOp {
-    /// The element is in from then on, or out.
+    /// Adds the element if the flag is true, and otherwise removes it.
     Put(Symbol, bool),
     /// Exactly these elements were present, sorted.
     Read {
@@ -77,10 +77,11 @@ pub(in super::super) fn read<'h>(
     }
 }
 
-/// Up to this many members, each element is first tested alone.
+/// With at most this many members, each element that a member adds or removes is first tested alone for a linearization.
 const FEW_MEMBERS: usize = 8;
 
-/// Whether the strong operations can be ordered, with any of the weak ones between them.
+/// Whether the strong operations have a linearization, with any of the weak ones between them. Deducts its work from the budget
+/// `steps`, and fails if that runs out.
 pub(in super::super) fn can_be_ordered(
     strong: &[&Job<SetOp>],
     weak: &[&Job<SetOp>],
@@ -97,7 +98,7 @@ pub(in super::super) fn can_be_ordered(
     can_be_ordered_as_to(&telling(strong, weak), strong, weak, steps)
 }
 
-/// Whether there is an order when the set is restricted to these elements.
+/// Whether the strong operations have a linearization, with any of the weak ones, if only these elements are considered.
 fn can_be_ordered_as_to(
     elements: &BTreeSet<Symbol>,
     strong: &[&Job<SetOp>],
@@ -119,17 +120,17 @@ fn can_be_ordered_as_to(
     generic::can_be_ordered(&Set, &strong.iter().collect::<Vec<_>>(), &weak.iter().collect::<Vec<_>>(), steps)
 }
 
-/// What is known of an element.
+/// The weak operations and strong reads that concern one element. Elements with equal values are equivalent.
 #[derive(Debug, Default, PartialEq, Eq, Hash)]
 struct Element {
     /// The weak operations on it, each as whether it adds, its call and its return.
     weak: Vec<(bool, Moment, Moment)>,
-    /// The reads that return it. `excluded` has the reads from which it is excluded.
+    /// The positions in `strong` of the reads that return it. `excluded` has the reads from which it is excluded.
     shown: Vec<usize>,
     excluded: Vec<usize>,
 }
 
-/// Whether an element can be added before every read, and no read lacks it. It then fits any order.
+/// Whether a weak `add` of an element is invoked before every strong read, and no such read lacks it. It then fits any order.
 fn can_stay(element: &Element, strong: &[&Job<SetOp>]) -> bool {
     let adds = element.weak.iter().filter(|(is_in, ..)| *is_in);
     let Some(earliest) = adds.map(|&(_, call, _)| call).min() else { return false };
@@ -138,7 +139,8 @@ fn can_stay(element: &Element, strong: &[&Job<SetOp>]) -> bool {
         && reads().all(|read| earliest < read.call)
 }
 
-/// The elements that are needed to decide whether there is an order.
+/// The elements needed to decide whether there is a linearization: those that a member adds or removes, and one of each class of
+/// equivalent others that a read returns, unless the class fits any order.
 fn telling(strong: &[&Job<SetOp>], weak: &[&Job<SetOp>]) -> BTreeSet<Symbol> {
     let mut telling = BTreeSet::new();
     let mut others: BTreeMap<Symbol, Element> = BTreeMap::new();

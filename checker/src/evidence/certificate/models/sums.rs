@@ -9,7 +9,7 @@ use crate::evidence::greatest_common_divisor;
 /// The sums of all subsets of some numbers.
 #[derive(Debug)]
 pub(super) struct Sums {
-    /// All are multiples of this.
+    /// The numbers' greatest common divisor, or 0 if all are 0.
     unit: i128,
     /// Sorted, disjoint, inclusive ranges, in multiples of `unit`.
     runs: Vec<(i128, i128)>,
@@ -21,7 +21,8 @@ impl Sums {
         Self::of_counted(numbers.map(|number| (number, 1)), steps)
     }
 
-    /// The subset sums of a multiset, given as pairs of a number and its count.
+    /// The subset sums of a multiset, given as pairs of a number and its count. Deducts its work from the budget `steps`, and
+    /// fails if that runs out.
     pub(super) fn of_counted(
         numbers: impl Iterator<Item = (i128, i128)>,
         steps: &mut u64,
@@ -60,7 +61,7 @@ impl Sums {
     }
 }
 
-/// The union of the ranges and a copy shifted by `by`.
+/// The union of the inclusive ranges `runs` and a copy shifted by `by`, as sorted ranges that neither overlap nor touch.
 fn merged(runs: &[(i128, i128)], by: i128) -> Vec<(i128, i128)> {
     let moved = runs.iter().map(|&(first, last)| (first + by, last + by));
     let mut all: Vec<(i128, i128)> = runs.iter().copied().chain(moved).collect();

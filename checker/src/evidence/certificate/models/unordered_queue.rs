@@ -82,7 +82,8 @@ pub(in super::super) fn read<'h>(
 
 type Call = Job<UnorderedQueueOp>;
 
-/// Whether the strong operations can be ordered, with any of the weak ones between them.
+/// Whether the strong operations have a linearization, with any of the weak ones between them. Deducts its work from the budget
+/// `steps`, and fails if that runs out.
 pub(in super::super) fn can_be_ordered(
     strong: &[&Call],
     weak: &[&Call],
@@ -128,7 +129,7 @@ struct RequiredOp {
     ret: Moment,
 }
 
-/// Splits a member into single actions.
+/// Splits a member into actions that each put one element, take one, or find the queue empty. Each has the member's interval.
 fn single(call: &Call) -> Vec<RequiredOp> {
     let acts = match &call.op {
         UnorderedQueueOp::Enqueue(element) => vec![QueueEffect::Put(*element)],
@@ -142,7 +143,8 @@ fn single(call: &Call) -> Vec<RequiredOp> {
     acts.into_iter().map(|act| RequiredOp { act, call: call.call, ret: call.ret }).collect()
 }
 
-/// Drops each dequeue of an element that no other member names and that can be enqueued at any moment.
+/// Removes from `musts`, the members' actions, each dequeue of an element that no other action names and that one of the weak
+/// enqueues `puts` can add at any moment.
 fn leave_out(musts: &mut Vec<RequiredOp>, puts: &[&Call]) {
     let mut named: HashMap<Symbol, u32> = HashMap::new();
     for must in musts.iter() {
@@ -216,7 +218,7 @@ impl Search<'_> {
         Ok(false)
     }
 
-    /// A member that can be placed at once without losing an order.
+    /// The position in `musts` of the first pending action that can be linearized at once without losing an order.
     fn in_nobodys_way(&self, here: &Configuration) -> Option<usize> {
         let open = || here.placed.open(self.musts.len());
         open().take_while(|&at| self.musts[at].call <= here.now).find(|&at| {
@@ -262,7 +264,7 @@ impl Search<'_> {
         }
     }
 
-    /// Empties the queue with weak dequeues. None if there are too few.
+    /// The state after weak dequeues have emptied the queue, at the earliest possible moment. `None` if too few are left.
     fn empty(&self, mut here: Configuration) -> Option<Configuration> {
         for element in std::mem::take(&mut here.inside) {
             let taken = here.taken.iter().filter(|&&taken| taken == element).count();

@@ -14,7 +14,7 @@ use crate::history::Moment;
 /// The sorted ids of the weak operations that were used and have not ended.
 pub(super) type Used = SmallVec<[u32; 4]>;
 
-/// Adds `more` to the used operations, and drops those that have ended.
+/// The ids of weak operations in `used` plus `more`, sorted, without those that have ended according to `is_over`.
 pub(super) fn using(used: &[u32], more: Option<u32>, is_over: &dyn Fn(u32) -> bool) -> Used {
     let mut used: Used = used.iter().copied().chain(more).filter(|&id| !is_over(id)).collect();
     used.sort_unstable();

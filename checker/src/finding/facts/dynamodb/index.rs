@@ -1,7 +1,6 @@
 //! The facts of the check `indexes`, whose rules compare one read of a secondary index with the operations on its table.
 //!
-//! A finding's *facts* are the broken rule, with the operations and values concerned. Its explanation is written from them. The
-//! *catalogue* is the list of anomaly names.
+//! A finding's *facts* are the broken rule, with the operations and values concerned. Its explanation is written from them.
 
 use serde_json::Value;
 
@@ -36,6 +35,7 @@ facts! {
 }
 
 impl ItemState {
+    /// A clause that says what the operation wrote or read, with `item` as the phrase for the item:
     /// `PutItem by client 3 (0.951 s to 0.958 s) wrote 5 to key g0/01, with index key p1`.
     fn clause(&self, text: &Narrator<'_, '_>, item: &str) -> String {
         let index_key =
@@ -51,7 +51,7 @@ impl ItemState {
 }
 
 impl IndexRule {
-    /// Its name in the catalogue.
+    /// The name of the anomaly that a violation of this rule is reported as.
     pub(crate) fn name(&self) -> &'static str {
         match self {
             Self::UnwrittenEntry { .. } | Self::FutureEntry { .. } | Self::UnindexedEntry { .. } => {
@@ -64,7 +64,7 @@ impl IndexRule {
         }
     }
 
-    /// The operations on the table that prove it. The first is the write whose entry is wrong.
+    /// The operations on the table that prove the violation, at most two. The first is the write whose entry is wrong.
     #[must_use]
     pub fn states(&self) -> Vec<&ItemState> {
         match self {

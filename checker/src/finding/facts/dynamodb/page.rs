@@ -65,7 +65,8 @@ impl fmt::Display for Comparison {
 }
 
 impl PageRule {
-    /// The rest of a sentence whose subject is the call.
+    /// Says how a Query or Scan broke this rule, as the rest of a sentence whose subject is that call, without the full stop.
+    /// `item` is the phrase for the finding's key, such as `key 7`.
     pub(super) fn predicate(&self, item: &str) -> String {
         let in_index = |key: &Option<String>| {
             key.as_ref().map(|key| format!(" (index key {key:?})")).unwrap_or_default()

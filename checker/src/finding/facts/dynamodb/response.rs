@@ -59,7 +59,7 @@ facts! {
 }
 
 impl ResponseRule {
-    /// The write that the response contradicts, if its own request is not the whole proof.
+    /// The write that a wrong expiry time contradicts. `None` for all other rules, which the response's own operation proves.
     pub(crate) fn write(&self) -> Option<Op> {
         match self {
             Self::WrongExpiry { write, .. } | Self::UnwrittenExpiry { write, .. } => Some(*write),
@@ -67,7 +67,8 @@ impl ResponseRule {
         }
     }
 
-    /// The rest of a sentence whose subject is the call.
+    /// Says how an API call broke this rule, as the rest of a sentence whose subject is that call, without the full stop. `item`
+    /// is the phrase for the finding's key, such as `key 7`.
     pub(super) fn predicate(&self, text: &Narrator<'_, '_>, item: &str) -> String {
         let returned = self.about_item(text).map(|what| format!("returned {item} {what}"));
         returned.or_else(|| self.about_request(item)).unwrap_or_else(|| self.about_many(item))
@@ -152,7 +153,8 @@ impl ResponseRule {
         })
     }
 
-    /// Like `predicate`, for the rules of batches, transactions and streams. Empty for any other rule.
+    /// Says how an API call broke a rule of batches, transactions or streams, as the rest of a sentence whose subject is that
+    /// call. `item` is the phrase for the finding's key. Empty for any other rule.
     fn about_many(&self, item: &str) -> String {
         match self {
             Self::UnrequestedTable { member, table } => {

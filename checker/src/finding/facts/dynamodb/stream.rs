@@ -43,12 +43,13 @@ facts! {
 }
 
 impl Write {
-    /// `the write of 5`.
+    /// A noun phrase for the operation: `the write of 5` or `the delete of 5`.
     #[must_use]
     pub fn noun(&self) -> String {
         format!("the {} of {}", if self.is_delete { "delete" } else { "write" }, self.value)
     }
 
+    /// A clause that describes the write or delete, and says if it failed or is indeterminate. With `key s0` as `item`, it is
     /// `PutItem by client 3 (0.951 s to 0.958 s) wrote 5 to key s0`.
     fn clause(&self, text: &Narrator<'_, '_>, item: &str) -> String {
         let (verb, past, object) = if self.is_delete {
@@ -65,7 +66,7 @@ impl Write {
     }
 }
 
-/// `GetRecords (0.951 s to 0.958 s)`.
+/// A noun phrase for a poll: `GetRecords (0.951 s to 0.958 s)`. The times are left out if it is not in the history.
 fn poll(text: &Narrator<'_, '_>, poll: Op) -> String {
     text.find(poll).map_or("GetRecords".to_owned(), |poll| format!("GetRecords {}", text.when(poll)))
 }
@@ -76,7 +77,7 @@ impl Record {
     }
 }
 
-/// `OldImage 5`, or `no OldImage`.
+/// A phrase for a record's field `name` and its value: `OldImage 5`, or `no OldImage` if the value is null.
 fn image(name: &str, value: &Value) -> String {
     if value.is_null() { format!("no {name}") } else { format!("{name} {}", shown(Some(value))) }
 }

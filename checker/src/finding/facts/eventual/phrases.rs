@@ -27,12 +27,13 @@ impl<'t, 'a, 'h> Phrases<'t, 'a, 'h> {
         Self { text, elements, names_keys: proof().any(|op| op.key() != anomaly.key.as_ref()) }
     }
 
-    /// A copy that keeps these elements visible when it shortens a list.
+    /// A copy that keeps these elements visible, instead of its own, when it shortens a list.
     pub(super) fn about(&self, elements: Vec<Value>) -> Self {
         Self { elements, ..*self }
     }
 
-    /// `process 3 wrote 5 (0.951 s to 0.958 s)`, or of a replica that was read by itself, `replica n1 held 5 (…)`.
+    /// A clause that describes an operation: `process 3 wrote 5 (0.951 s to 0.958 s)`, or `replica n1 held 5 (…)` for a replica
+    /// read. It names a read's node if known, and the key if the finding has several. It can also describe the initial state.
     pub(super) fn clause(&self, op: Op) -> String {
         let Some(found) = self.text.find(op) else {
             let element = self.elements.first().map(|element| format!("had {}", shown(Some(element))));
@@ -65,7 +66,8 @@ impl<'t, 'a, 'h> Phrases<'t, 'a, 'h> {
         Narrator::list(list, &self.elements.iter().filter_map(anchor).collect::<Vec<_>>())
     }
 
-    /// The clause with its versions: `process 3 wrote 5 (0.951 s to 0.958 s) as version n1/1:2`.
+    /// A clause that describes the operation of `state`, with the versions in its response, if any:
+    /// `process 3 wrote 5 (0.951 s to 0.958 s) as version n1/1:2`.
     pub(super) fn state(&self, state: &State) -> String {
         let clause = match (state.op, &state.value) {
             (Op::Initial, Some(value)) if self.elements.is_empty() => self.text.wrote(state.op, value),
@@ -83,7 +85,8 @@ impl<'t, 'a, 'h> Phrases<'t, 'a, 'h> {
         self.text.find(op).is_some_and(|found| found.f() == "read" || found.is_replica_read())
     }
 
-    /// Why no read can return `what`: its write failed, came too late, or does not exist.
+    /// A clause that says why a read cannot return the quoted value `what`: its `write` failed, began after the read, or does not
+    /// exist (`None`). `verb` is the past tense for the last case, such as `wrote`.
     pub(super) fn unwritten(&self, what: &str, verb: &str, write: Option<Op>) -> String {
         match write {
             None => format!("nobody {verb} {what}"),

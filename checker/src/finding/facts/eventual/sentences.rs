@@ -11,7 +11,7 @@ use crate::finding::wording::{seconds, shown};
 const MUST_CONVERGE: &str = "Once writes have stopped and faults are healed, all replicas must agree.";
 
 impl Phrases<'_, '_, '_> {
-    /// The explanation for a rule about an item's final state, deletes or timestamps.
+    /// The explanation for a rule about an item's final state, deletes or timestamps. Panics for any other rule.
     pub(super) fn about_item(&self, rule: &Rule) -> String {
         match rule {
             Rule::Diverged { first, second, .. } => format!(
@@ -88,7 +88,7 @@ impl Phrases<'_, '_, '_> {
         }
     }
 
-    /// The sentence about the write at which two replicas diverged, and a space. Empty if that is unknown.
+    /// A sentence that names the write that only one of two disagreeing final reads reflects, and a space. Empty if unknown.
     fn missed(&self, rule: &Rule) -> String {
         let sentence = |write| format!("Only one of them reflects that {}. ", self.clause(write));
         rule.missed_write().map(sentence).unwrap_or_default()
@@ -124,7 +124,7 @@ impl Phrases<'_, '_, '_> {
         }
     }
 
-    /// The explanation for a rule about one element of a set or cart.
+    /// The explanation for a rule about one element of a set or cart. Panics for any other rule.
     pub(super) fn about_element(&self, rule: &Rule) -> String {
         match *rule {
             Rule::LostElement { add, last_seen, read, .. } => {
@@ -178,7 +178,8 @@ impl Phrases<'_, '_, '_> {
         }
     }
 
-    /// The explanation for a rule about session guarantees, causality, staleness or availability.
+    /// The explanation for a rule about session guarantees, causality, unwritten values, staleness or availability. Panics for
+    /// any other rule.
     pub(super) fn about_clients(&self, rule: &Rule) -> String {
         match rule {
             Rule::OwnOperationMissed { earlier, missing, observed } => {

@@ -27,7 +27,7 @@ facts! {
 
     struct Order { earlier: Write, later: Write }
 
-    /// Why one transaction precedes another.
+    /// One edge of a dependency cycle: why one transaction precedes another.
     enum Edge {
         /// A read shows the later append after the earlier one.
         ListOrder { earlier: Write, later: Write, read: Read },
@@ -95,7 +95,7 @@ impl Cycle {
         self.cases.first().map_or(&[], |case| &case.edges)
     }
 
-    /// The reason for each of [`Cycle::edges`].
+    /// For each edge of the first case, a clause that says why its transactions are in that order, calling them T1, T2, etc.
     pub(super) fn reasons(&self, text: &Narrator<'_, '_>) -> Vec<String> {
         let labels = Labels::new(self, text);
         self.edges().iter().map(|edge| labels.because(edge)).collect()
@@ -209,7 +209,7 @@ impl<'t, 'a, 'h> Labels<'t, 'a, 'h> {
     }
 }
 
-/// The common name of a cycle of this shape, if it has one.
+/// The common name of a cycle with these edges, in parentheses after a space, such as ` (write skew)`. Empty if it has none.
 fn nickname(edges: &[Edge]) -> &'static str {
     use DependencyKind::{Anti, Item, Read, RealTime, Update, Write};
     let mut steps: Vec<Dependency> = edges.iter().take(5).filter_map(Edge::dependency).collect();

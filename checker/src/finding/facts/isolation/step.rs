@@ -24,23 +24,24 @@ facts! {
 }
 
 impl Write {
-    /// `appended` or `wrote`.
+    /// The verb for this write: `appended` for a list, `wrote` for a register.
     #[must_use]
     pub fn verb(&self) -> &'static str {
         if self.is_append { "appended" } else { "wrote" }
     }
 
-    /// `2 to key "x"`.
+    /// The value and the key, as the words that follow a verb: `2 to key "x"`.
     pub(super) fn object(&self) -> String {
         format!("{} to key {}", quoted(&self.value), quoted(&self.key))
     }
 
-    /// `appended 2 to key "x"`.
+    /// Describes the write without its subject or outcome: `appended 2 to key "x"`.
     pub(super) fn predicate(&self) -> String {
         format!("{} {}", self.verb(), self.object())
     }
 
-    /// `process 0 appended 2 to key "x" (0.001 s to 0.002 s)`, or what it tried if it was not acknowledged.
+    /// A clause that describes the write: `process 0 appended 2 to key "x" (0.001 s to 0.002 s)`. If its transaction failed or is
+    /// indeterminate, the clause says so, with `tried to`.
     pub(super) fn clause(&self, text: &Narrator<'_, '_>) -> String {
         let (verb, object) = (if self.is_append { "append" } else { "write" }, self.object());
         let predicate = match text.outcome(self.op) {
@@ -53,12 +54,14 @@ impl Write {
 }
 
 impl Read {
-    /// `read [1, 2] from key "x"`. A long list is shortened to the elements that `matter`.
+    /// Describes the read without its subject: `read [1, 2] from key "x"`. A long list is shortened around the elements in
+    /// `matter`.
     pub(super) fn predicate(&self, text: &Narrator<'_, '_>, matter: &[&Value]) -> String {
         format!("read {} from key {}", self.value(text, matter), quoted(&self.key))
     }
 
-    /// `process 0 read [1, 2] from key "x" (0.001 s to 0.002 s)`.
+    /// A clause that describes the read: `process 0 read [1, 2] from key "x" (0.001 s to 0.002 s)`. A long list is shortened
+    /// around the elements in `matter`.
     pub(super) fn clause(&self, text: &Narrator<'_, '_>, matter: &[&Value]) -> String {
         text.did(self.op, &self.predicate(text, matter))
     }

@@ -1,7 +1,6 @@
 //! The facts and sentences of a counter's wrong sums.
 //!
-//! A finding's *facts* are the broken rule, with the operations and values concerned. Its explanation is written from them. The
-//! *catalogue* is the list of anomaly names.
+//! A finding's *facts* are the broken rule, with the operations and values concerned. Its explanation is written from them.
 
 use serde_json::Value;
 
@@ -24,13 +23,13 @@ facts! {
         other_read: Option<Op>,
     }
 
-    /// In the order in which findings are proved.
+    /// The kind of error that explains a counter's wrong sum. The variants are in the order in which findings are proved.
     choice CounterFault {
         FailedIncrement, RepeatedIncrement, FutureRead, Phantom, Unknown, StaleRead, Diverged, LostIncrement
     }
 }
 
-/// An integer as JSON. One beyond 64 bits is rounded.
+/// Converts an integer to a JSON number. One that fits neither `i64` nor `u64` is rounded to a float.
 #[expect(clippy::cast_precision_loss, reason = "JSON has no such integers")]
 #[must_use]
 pub fn number(integer: i128) -> Value {
@@ -39,7 +38,7 @@ pub fn number(integer: i128) -> Value {
 }
 
 impl CounterFault {
-    /// Its name in the catalogue.
+    /// The name of the anomaly that this kind of error is reported as.
     #[must_use]
     pub fn name(self) -> &'static str {
         match self {
@@ -57,6 +56,7 @@ impl CounterFault {
 
 impl CounterCause {
     /// The sentences that name this cause, each with a space before it. They follow the sentence about the violated rule.
+    /// Empty if the cause is `Unknown` and no failed increment is involved.
     pub(super) fn explain(&self, text: &Narrator<'_, '_>) -> String {
         let failed =
             self.failed.map(|add| format!(" The sum includes a failed increment: {}.", text.noun(add)));
@@ -102,7 +102,8 @@ impl CounterCause {
     }
 }
 
-/// The sentence for a read outside the counter's bounds: the `earlier` read if any, the `bound`, and the wrong `read`.
+/// The text for a read outside the counter's bounds: the `earlier` read if any, the `bound`, and the wrong `read`. The bound is
+/// a lower one if `is_minimum`, and otherwise an upper one. The first letter is not capitalised.
 pub(super) fn out_of_bounds(
     text: &Narrator<'_, '_>,
     read: Op,

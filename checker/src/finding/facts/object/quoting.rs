@@ -13,7 +13,8 @@ use crate::history::{Operation, Outcome};
 /// Characters of a long string that are quoted on each side of the part that matters.
 const MARGIN: usize = 24;
 
-/// The operation as a clause. Of a list or string that it returned, the parts that `matter` are quoted.
+/// A clause that says who did what and when in the operation `op`. A long list or string that it returned is shortened around
+/// the elements or substrings in `matter`.
 pub(in super::super) fn clause(text: &Narrator<'_, '_>, op: Op, matter: &[Value]) -> String {
     let built_in = text.find(op).filter(|operation| CustomCall::of_operation(operation).is_none());
     let Some(operation) = built_in else { return text.clause(op) };
@@ -57,7 +58,8 @@ fn lock(text: &Narrator<'_, '_>, operation: &Operation<'_>) -> String {
     }
 }
 
-/// A string, shortened around the first and last occurrence of a part that matters, or else to its end.
+/// Quotes a string, shortened around the first and last occurrence of the first substring in `matter` that it contains, or else
+/// to its end. `…` marks each cut.
 fn excerpt(string: &str, matter: &[Value]) -> String {
     let part = matter.iter().filter_map(Value::as_str).find(|part| string.contains(part));
     let (before, length) = part.map_or((2 * MARGIN, 0), |part| (MARGIN, part.len().min(2 * MARGIN)));
