@@ -90,8 +90,8 @@ impl Number {
     }
 }
 
-fn shifted(digits: i128, places: i64) -> Option<i128> {
-    digits.checked_mul(10_i128.checked_pow(u32::try_from(places).ok()?)?)
+fn shifted(digits: i128, power: i64) -> Option<i128> {
+    digits.checked_mul(10_i128.checked_pow(u32::try_from(power).ok()?)?)
 }
 
 impl Ord for Number {
@@ -115,12 +115,12 @@ impl PartialOrd for Number {
 /// Formats the number as a plain decimal without an exponent, as DynamoDB returns it.
 impl fmt::Display for Number {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let places = usize::try_from(self.exponent.unsigned_abs()).map_err(|_| fmt::Error)?;
+        let width = usize::try_from(self.exponent.unsigned_abs()).map_err(|_| fmt::Error)?;
         if self.exponent >= 0 {
-            return write!(f, "{}{:0<places$}", self.digits, "");
+            return write!(f, "{}{:0<width$}", self.digits, "");
         }
-        let padded = format!("{:0>1$}", self.digits.unsigned_abs(), places + 1);
-        let (whole, fraction) = padded.split_at(padded.len() - places);
+        let padded = format!("{:0>1$}", self.digits.unsigned_abs(), width + 1);
+        let (whole, fraction) = padded.split_at(padded.len() - width);
         write!(f, "{}{whole}.{fraction}", if self.digits < 0 { "-" } else { "" })
     }
 }

@@ -238,10 +238,10 @@ impl<'h> Timeline<'h> {
         ended
     }
 
-    /// Narrows `places`, which are indexes into `faults`, to the faults that match. Leaves it unchanged if none does.
-    fn prefer(&self, places: &mut Vec<usize>, matches: impl Fn(&Fault<'_>) -> bool) {
-        if places.iter().any(|&at| matches(&self.faults[at])) {
-            places.retain(|&at| matches(&self.faults[at]));
+    /// Narrows `candidates`, which are indexes into `faults`, to the faults that match. Leaves it unchanged if none does.
+    fn prefer(&self, candidates: &mut Vec<usize>, matches: impl Fn(&Fault<'_>) -> bool) {
+        if candidates.iter().any(|&at| matches(&self.faults[at])) {
+            candidates.retain(|&at| matches(&self.faults[at]));
         }
     }
 

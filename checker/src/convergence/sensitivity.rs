@@ -115,11 +115,11 @@ pub(super) fn measure(
     };
     let picked = |(number, (kind, amid)): (usize, (FaultKind, bool))| {
         let changes = keys.iter().flat_map(|&key| subject.changes(key, kind, amid)).collect();
-        let (places, mut picked) =
+        let (sites, mut picked) =
             pick(&subject, scope, changes, plan, &mut Rng::new(plan.seed, number as u64));
         picked.index_sort_by_key(|change| subject.position(change));
         let name = format!("{}{}", kind.name(), if amid { AMID_WRITES } else { "" });
-        sampling::Sampled { name, places, picked }
+        sampling::Sampled { name, places: sites, picked }
     };
     let calm = kinds.iter().map(|&kind| (kind, false));
     let amid = kinds.iter().filter(|kind| kind.may_be_amid()).map(|&kind| (kind, true));
@@ -139,17 +139,17 @@ fn pick(
     plan: &SensitivityPlan<'_>,
     rng: &mut Rng,
 ) -> (u64, Vec<Change>) {
-    let places = changes.len() as u64;
+    let sites = changes.len() as u64;
     let operations = |change: &Change| match scope {
         Scope::Key => subject.operations_of(change.key),
         Scope::History => subject.operations(),
     };
     let cost: u64 = changes.iter().map(operations).sum();
-    let affordable = u128::from(plan.operations) * u128::from(places) / u128::from(cost.max(1));
+    let affordable = u128::from(plan.operations) * u128::from(sites) / u128::from(cost.max(1));
     let count = plan.injections.min(u64::try_from(affordable).unwrap_or(u64::MAX).max(1));
-    let mut wanted = rng.one_of_each_stratum(places, count).peekable();
+    let mut wanted = rng.one_of_each_stratum(sites, count).peekable();
     let is_wanted = |(number, change)| wanted.next_if_eq(&number).map(|_| change);
-    (places, (0..).zip(changes).filter_map(is_wanted).collect())
+    (sites, (0..).zip(changes).filter_map(is_wanted).collect())
 }
 
 /// Runs `check` on a copy of the key with `change` applied, and with `Scope::History` then on the whole history if the key shows
