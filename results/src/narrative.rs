@@ -65,14 +65,14 @@ pub(crate) fn tell<'a>(
     let all = proof.iter().map(|i| (i, true)).chain(context.map(|i| (i, false)));
     let mut steps: Vec<_> = all.filter_map(|(i, proof)| Some(Step { op: find(i)?, proof })).collect();
     let shown = steps.iter().filter(|step| step.proof).count().max(STEPS_MAX);
-    let untold = steps.len().saturating_sub(shown) + anomaly.ops.len() - proof.len();
+    let omitted = steps.len().saturating_sub(shown) + anomaly.ops.len() - proof.len();
     steps.truncate(shown);
     steps.index_sort_by_key(|step| step.op.invocation.index);
     let from = steps.iter().map(|s| s.op.start_ns()).min()?;
     let to = steps.iter().map(|s| s.op.end_ns().unwrap_or(s.op.start_ns())).max()?;
     let faults = plan.into_iter().flat_map(|plan| &plan.faults);
     let faults = faults.filter(|fault| fault.overlaps(from, to, run_end_ns)).collect();
-    Some(Story { steps, untold, faults, span: (from, to) })
+    Some(Story { steps, untold: omitted, faults, span: (from, to) })
 }
 
 impl Story<'_> {

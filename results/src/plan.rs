@@ -247,14 +247,14 @@ mod tests {
         let cut = |grudge: Value| json!({"fault": "partition", "detail": {"grudge": grudge}, "outcome": "installed"});
         let read =
             |faults: Value| -> PlanFile { serde_json::from_value(json!({ "faults": faults })).unwrap() };
-        let told = |faults: Value| read(faults).took_effect();
+        let effects = |faults: Value| read(faults).took_effect();
         let narrow = cut(json!({"n1": ["clients"], "clients": ["n1"]}));
         let wide = cut(json!({"n1": ["n2", "clients"]}));
-        assert_eq!(told(json!([narrow])), (1, 1, vec!["partition (client links only)".to_owned()]));
-        assert_eq!(told(json!([narrow, wide])), (2, 2, vec!["partition".to_owned()]));
+        assert_eq!(effects(json!([narrow])), (1, 1, vec!["partition (client links only)".to_owned()]));
+        assert_eq!(effects(json!([narrow, wide])), (2, 2, vec!["partition".to_owned()]));
         let kill = json!({"fault": "kill", "outcome": "installed"});
         let skipped = json!({"fault": "pause", "outcome": "skipped"});
         let mark = json!({"fault": "told", "detail": {"text": "failover by hand"}, "outcome": "installed"});
-        assert_eq!(told(json!([kill, skipped, mark])), (1, 2, vec!["kill".to_owned()]));
+        assert_eq!(effects(json!([kill, skipped, mark])), (1, 2, vec!["kill".to_owned()]));
     }
 }

@@ -154,11 +154,11 @@ impl Collector {
 
     /// Notes that the next event belongs to the process with this name.
     fn note_name(&mut self, name: String) {
-        let place = *self.places.entry(name).or_insert_with_key(|name| {
+        let name_index = *self.places.entry(name).or_insert_with_key(|name| {
             self.names.push(name.clone());
             self.names.len() - 1
         });
-        self.named_events.push((self.history.events.len(), place));
+        self.named_events.push((self.history.events.len(), name_index));
     }
 
     pub(super) fn events(&mut self) -> &mut Vec<Event> {
@@ -229,28 +229,28 @@ impl Collector {
     fn number_named_processes(&mut self) {
         let events = &mut self.history.events;
         let mut given: Vec<Option<u64>> = vec![None; self.names.len()];
-        for &(at, place) in &self.named_events {
-            if given[place].is_none()
+        for &(at, name_index) in &self.named_events {
+            if given[name_index].is_none()
                 && (events[at].kind != EventType::Info || events[at].value.is_transaction())
             {
-                given[place] = Some(self.next_process);
+                given[name_index] = Some(self.next_process);
                 self.next_process += 1;
             }
         }
-        for &(at, place) in &self.named_events {
-            events[at].process = given[place].map_or(Process::Nemesis, Process::Client);
+        for &(at, name_index) in &self.named_events {
+            events[at].process = given[name_index].map_or(Process::Nemesis, Process::Client);
         }
-        let told = |of: &dyn Fn(&str, Option<u64>) -> Option<String>| {
+        let list = |of: &dyn Fn(&str, Option<u64>) -> Option<String>| {
             let all: Vec<_> =
                 self.names.iter().zip(&given).filter_map(|(name, given)| of(name, *given)).collect();
             let more = if all.len() > LISTED_MAX { ", …" } else { "" };
             (!all.is_empty()).then(|| format!("{}{more}", all[..all.len().min(LISTED_MAX)].join(", ")))
         };
-        let clients = told(&|name, given| given.map(|number| format!("{name} is {number}")));
-        let others = told(&|name, given| given.is_none().then(|| name.to_owned()));
-        let clients = clients.map(|told| format!("processes with names were given numbers: {told}"));
+        let clients = list(&|name, given| given.map(|number| format!("{name} is {number}")));
+        let others = list(&|name, given| given.is_none().then(|| name.to_owned()));
+        let clients = clients.map(|listed| format!("processes with names were given numbers: {listed}"));
         let others =
-            others.map(|told| format!("processes that never invoke are shown but not checked: {told}"));
+            others.map(|listed| format!("processes that never invoke are shown but not checked: {listed}"));
         self.history.warnings.extend(clients.into_iter().chain(others));
     }
 }

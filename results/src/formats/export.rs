@@ -285,8 +285,8 @@ fn write_event(
         *line += ", :final? true";
     }
     let Value::Object(fields) = serde_json::to_value(event)? else { return Ok(()) };
-    let told = ["index", "time", "process", "type", "f", "key", "value", "api", "calls"];
-    for (field, value) in fields.iter().filter(|(field, _)| !told.contains(&field.as_str())) {
+    let skipped = ["index", "time", "process", "type", "f", "key", "value", "api", "calls"];
+    for (field, value) in fields.iter().filter(|(field, _)| !skipped.contains(&field.as_str())) {
         *line += ", ";
         name(line, field);
         line.push(' ');

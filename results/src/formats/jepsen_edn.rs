@@ -150,7 +150,7 @@ impl Fields {
         let mut fields = Self::default();
         for (name, value) in entries {
             let Node::Keyword(name) = name.node else { continue };
-            let place = match name.as_str() {
+            let field = match name.as_str() {
                 "process" => &mut fields.process,
                 "type" => &mut fields.kind,
                 "f" => &mut fields.f,
@@ -166,7 +166,7 @@ impl Fields {
                 "seek-to-beginning?" => &mut fields.rewinds,
                 _ => continue,
             };
-            *place = Some(value).filter(|value| value.node != Node::Nil || name == "value");
+            *field = Some(value).filter(|value| value.node != Node::Nil || name == "value");
         }
         Ok(fields)
     }

@@ -28,17 +28,17 @@ pub(super) fn read(
         .read(&mut input, size, &mut names, &mut history.events, allowance)
         .map_err(|e| refuse(splitter.line + 1, format!("read error: {e}")))?;
 
-    let place = Progress { line: splitter.line.into(), ..Progress::default() };
+    let progress = Progress { line: splitter.line.into(), ..Progress::default() };
     let mut error = None;
     let elements =
-        Elements { place: &place, allowance, names, events: &mut history.events, error: &mut error };
+        Elements { place: &progress, allowance, names, events: &mut history.events, error: &mut error };
     let input = splitter.text.as_slice().chain(input);
-    let mut json = serde_json::Deserializer::from_reader(ProgressReader { input, place: &place });
+    let mut json = serde_json::Deserializer::from_reader(ProgressReader { input, place: &progress });
     let read = elements.deserialize(&mut json).and_then(|()| json.end());
     match (error, read) {
         (Some((line, what)), _) => Err(refuse(line, what)),
         (None, Err(e)) if e.is_eof() && !history.events.is_empty() => {
-            let line = place.line.get() + 1;
+            let line = progress.line.get() + 1;
             history
                 .warnings
                 .push(format!("the array is truncated at line {line}: only complete events were read"));
@@ -47,7 +47,7 @@ pub(super) fn read(
         (None, Err(e)) => {
             let before = if e.line() == 1 { splitter.column } else { 0 };
             let [within, whole] = [0, before].map(|before| format!("(column {})", before + e.column()));
-            Err(refuse(place.line.get() + 1, reason(&e).replace(&within, &whole)))
+            Err(refuse(progress.line.get() + 1, reason(&e).replace(&within, &whole)))
         }
         (None, Ok(())) => Ok(history),
     }

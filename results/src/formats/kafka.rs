@@ -42,7 +42,7 @@ pub(super) fn as_logs(
 
 fn events_of(translated: Vec<Translated<'_, '_>>, events: &[Event]) -> Vec<Event> {
     let nemesis = events.iter().enumerate().filter(|(_, event)| event.process == Process::Nemesis);
-    let mut placed: Vec<(usize, Event)> = nemesis.map(|(at, event)| (at, event.clone())).collect();
+    let mut positioned: Vec<(usize, Event)> = nemesis.map(|(at, event)| (at, event.clone())).collect();
     let mut processes = 0..;
     for Translated { operation, calls } in translated {
         // The parts of a poll are concurrent, so each needs a process. `client` keeps the original one.
@@ -57,13 +57,13 @@ fn events_of(translated: Vec<Translated<'_, '_>>, events: &[Event]) -> Vec<Event
                 event.via = is_final.then(|| FINAL.into());
                 event.error.clone_from(&old.error);
                 event.node.clone_from(&old.node);
-                placed.push((at, event));
+                positioned.push((at, event));
             }
         }
     }
 
-    placed.sort_by_key(|&(at, _)| at);
-    placed.into_iter().zip(0..).map(|((_, event), index)| Event { index, ..event }).collect()
+    positioned.sort_by_key(|&(at, _)| at);
+    positioned.into_iter().zip(0..).map(|((_, event), index)| Event { index, ..event }).collect()
 }
 
 fn warning(translated: &[Translated<'_, '_>], has_rewinds: bool) -> String {

@@ -67,12 +67,12 @@ pub(super) fn read(
         if text.is_empty() {
             continue;
         }
-        let told = match format {
+        let pair = match format {
             LineFormat::Plain if in_error && !TYPES.contains(&second_word(text)) => None,
             LineFormat::Plain => Some((&b""[..], text)),
             LineFormat::Log => after_logger(text),
         };
-        match told.map_or_else(|| skip_other_line(text, at), |told| event_of(told, at, &mut words).map(Some))
+        match pair.map_or_else(|| skip_other_line(text, at), |pair| event_of(pair, at, &mut words).map(Some))
         {
             Ok(Some((event, who))) => {
                 in_error = event.error.as_deref().is_some_and(Value::is_string);
@@ -147,7 +147,7 @@ fn event_of(
     let error = trailing_error(forms, kind, words)?;
     let (value, error) = match (value, error) {
         (Some(reason), None) if is_reason(&reason, kind) => (None, Some(error_of(reason, words)?)),
-        told => told,
+        fields => fields,
     };
     let value = match value {
         Some(value) if who == ProcessId::Nemesis => words.plain(value)?,
@@ -201,8 +201,8 @@ fn after_logger(line: &[u8]) -> Option<(&[u8], &[u8])> {
     while at < line.len() && (blank(at) || b"-:".contains(&line[at]) && blank(at + 1)) {
         at += 1;
     }
-    let (before, told) = line.split_at(at);
-    second_word(told).starts_with(b":").then_some((before, told))
+    let (before, after) = line.split_at(at);
+    second_word(after).starts_with(b":").then_some((before, after))
 }
 
 /// The second word of a line. In an operation it is the type.

@@ -66,9 +66,9 @@ impl Converter {
         Ok(match form.node {
             Node::List(items) | Node::Vector(items) => {
                 let mut values = Vec::with_capacity(items.len());
-                for (place, item) in items.into_iter().enumerate() {
+                for (index, item) in items.into_iter().enumerate() {
                     // The head of a vector within a vector is the name of a micro-operation, not a value.
-                    let is_head = depth > Some(0) && place == 0 && matches!(item.node, Node::Keyword(_));
+                    let is_head = depth > Some(0) && index == 0 && matches!(item.node, Node::Keyword(_));
                     self.element(item.at)?;
                     values.push(self.convert(item, inner_depth.filter(|_| !is_head))?);
                 }

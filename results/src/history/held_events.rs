@@ -66,8 +66,8 @@ pub(super) struct HeldEvents {
 
 impl HeldEvents {
     pub(super) fn find(&mut self, index: u64) -> Option<&mut Entry> {
-        let place = self.entries.binary_search_by_key(&index, |entry| entry.event.index).ok()?;
-        self.entries.get_mut(place)
+        let position = self.entries.binary_search_by_key(&index, |entry| entry.event.index).ok()?;
+        self.entries.get_mut(position)
     }
 
     pub(super) fn first_unwritten(&mut self) -> Option<&mut Entry> {

@@ -123,7 +123,7 @@ impl LongHistory {
         is_wanted: &mut dyn FnMut(&Record<'_>) -> bool,
     ) -> Result<(Vec<Event>, bool), String> {
         let mut encoded = Vec::new();
-        let mut places = Vec::new();
+        let mut offsets = Vec::new();
         let mut taken = 0;
         let cut = tapes.into_iter().find_map(|tape| {
             each_record(tape, |record| {
@@ -132,19 +132,19 @@ impl LongHistory {
                     if taken > bytes {
                         return ControlFlow::Break(record.index);
                     }
-                    places.push((record.index, encoded.len()));
+                    offsets.push((record.index, encoded.len()));
                     encoded.extend_from_slice(record.event);
                 }
                 ControlFlow::Continue(())
             })
         });
-        places.sort();
+        offsets.sort();
 
         let mut nemesis =
             self.nemesis.iter().take_while(|event| cut.is_none_or(|cut| event.index < cut)).peekable();
-        let mut events = Vec::with_capacity(places.len() + self.nemesis.len());
+        let mut events = Vec::with_capacity(offsets.len() + self.nemesis.len());
         let mut names = Names::default();
-        for (index, offset) in places {
+        for (index, offset) in offsets {
             while let Some(earlier) = nemesis.next_if(|event| event.index < index) {
                 events.push(earlier.clone());
             }

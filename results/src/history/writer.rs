@@ -181,7 +181,7 @@ impl Recorder {
         if let Some(entry) = state.held.find(index) {
             amend(&mut entry.event);
             entry.hold = Hold::Nothing;
-            let amendment = entry.provisional.take().map(|place| (place, entry.event.clone()));
+            let amendment = entry.provisional.take().map(|range| (range, entry.event.clone()));
             state.amendments.extend(amendment);
         }
 
@@ -348,10 +348,10 @@ impl Shared {
 
 /// Overwrites each byte range of the file, which holds a provisional line, with its amended event, padded with spaces.
 fn amend_lines(sink: &mut dyn Sink, amendments: &[(Range<u64>, Event)]) -> io::Result<()> {
-    for (place, event) in amendments {
-        let mut line = vec![b' '; (place.end - place.start) as usize];
+    for (range, event) in amendments {
+        let mut line = vec![b' '; (range.end - range.start) as usize];
         serde_json::to_writer(line.as_mut_slice(), event)?;
-        sink.overwrite(place.start, &line)?;
+        sink.overwrite(range.start, &line)?;
     }
     Ok(())
 }

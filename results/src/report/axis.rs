@@ -69,9 +69,14 @@ impl Axis {
     }
 }
 
-/// At most `most + 1` ticks in an interval, spaced by 1, 2 or 5 ms times a power of ten. `place` maps a time in ns to its
+/// At most `most + 1` ticks in an interval, spaced by 1, 2 or 5 ms times a power of ten. `position` maps a time in ns to its
 /// position.
-pub(super) fn round_times(from_ns: u64, to_ns: u64, most: u64, place: impl Fn(u64) -> f64) -> Vec<TimeTick> {
+pub(super) fn round_times(
+    from_ns: u64,
+    to_ns: u64,
+    most: u64,
+    position: impl Fn(u64) -> f64,
+) -> Vec<TimeTick> {
     const MS: u64 = 1_000_000;
     let length = to_ns.saturating_sub(from_ns).max(1);
     let steps = [1, 2, 5].into_iter();
@@ -80,7 +85,7 @@ pub(super) fn round_times(from_ns: u64, to_ns: u64, most: u64, place: impl Fn(u6
     let step = steps.into_iter().find(|step| length / step <= most).unwrap_or(length);
     let digits = 9_usize.saturating_sub(step.ilog10() as usize);
     let moments = (from_ns.div_ceil(step)..=to_ns / step).map(|n| n * step);
-    moments.map(|ns| TimeTick::new(place(ns), ns, digits)).collect()
+    moments.map(|ns| TimeTick::new(position(ns), ns, digits)).collect()
 }
 
 /// Rounds to three decimals, so that pages are small and equal on all platforms.

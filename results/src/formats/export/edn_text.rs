@@ -46,8 +46,8 @@ fn plain(out: &mut String, value: &Value) {
         Value::Array(items) => sequence(out, items, plain),
         Value::Object(entries) => {
             out.push('{');
-            for (place, (key, value)) in entries.iter().enumerate() {
-                if place > 0 {
+            for (index, (key, value)) in entries.iter().enumerate() {
+                if index > 0 {
                     out.push_str(", ");
                 }
                 // A numeric key is read back as the same string.
@@ -65,8 +65,8 @@ fn plain(out: &mut String, value: &Value) {
 
 fn sequence(out: &mut String, items: &[Value], mut each: impl FnMut(&mut String, &Value)) {
     out.push('[');
-    for (place, item) in items.iter().enumerate() {
-        if place > 0 {
+    for (index, item) in items.iter().enumerate() {
+        if index > 0 {
             out.push(' ');
         }
         each(out, item);

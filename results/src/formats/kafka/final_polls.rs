@@ -30,18 +30,18 @@ fn end_of_load(operations: &[Operation<'_>]) -> usize {
 
 fn late_consumers(operations: &[Operation<'_>]) -> Vec<Consumer> {
     let mut by_process: HashMap<Process, Vec<usize>> = HashMap::new();
-    for (place, operation) in operations.iter().enumerate() {
-        by_process.entry(operation.invocation.process).or_default().push(place);
+    for (index, operation) in operations.iter().enumerate() {
+        by_process.entry(operation.invocation.process).or_default().push(index);
     }
 
     let end_of_load = end_of_load(operations);
     let mut consumers = Vec::new();
-    for mut places in by_process.into_values() {
-        let first = &operations[places.remove(0)];
+    for mut indexes in by_process.into_values() {
+        let first = &operations[indexes.remove(0)];
         let is_late_assign =
             first.f() == ASSIGN && first.outcome() == Outcome::Ok && first.call > end_of_load;
-        if is_late_assign && !places.is_empty() && places.iter().all(|&place| operations[place].f() == POLL) {
-            consumers.push(Consumer { assigned_at: first.call, keys: assigned_keys(first), polls: places });
+        if is_late_assign && !indexes.is_empty() && indexes.iter().all(|&at| operations[at].f() == POLL) {
+            consumers.push(Consumer { assigned_at: first.call, keys: assigned_keys(first), polls: indexes });
         }
     }
     consumers
@@ -82,7 +82,7 @@ pub(super) fn implied_rewinds(operations: &[Operation<'_>]) -> Vec<usize> {
 pub(super) fn mark(operations: &[Operation<'_>], rewinds: &[usize], translated: &mut [Translated<'_, '_>]) {
     let mut consumers = late_consumers(operations);
     consumers.retain(|consumer| rewinds.binary_search(&consumer.assigned_at).is_ok());
-    consumers.retain(|consumer| !consumer.polls.iter().any(|&place| is_bare_poll(&operations[place])));
+    consumers.retain(|consumer| !consumer.polls.iter().any(|&index| is_bare_poll(&operations[index])));
 
     let targets = highest(operations.iter().filter_map(acknowledged));
     let mut unfinished = BTreeSet::new();
@@ -104,22 +104,22 @@ fn last_offset(poll: &Call) -> Option<u64> {
 impl Consumer {
     /// The highest offset that it polled in each log.
     fn reached(&self, translated: &[Translated<'_, '_>]) -> BTreeMap<String, u64> {
-        let polls = self.polls.iter().flat_map(|&place| &translated[place].calls);
+        let polls = self.polls.iter().flat_map(|&index| &translated[index].calls);
         highest(polls.filter_map(|poll| Some((poll.key.clone(), last_offset(poll)?))))
     }
 
     /// Marks the consumer's non-empty polls of the logs `keys` as final. Its last poll also gets an empty final poll for each of
     /// these logs of which it returned no record. Earlier empty polls are not marked, because they may have lagged.
     fn mark(&self, keys: &BTreeSet<String>, translated: &mut [Translated<'_, '_>]) {
-        for &place in &self.polls {
-            for poll in &mut translated[place].calls {
+        for &index in &self.polls {
+            for poll in &mut translated[index].calls {
                 poll.is_final = keys.contains(&poll.key) && last_offset(poll).is_some();
             }
         }
 
         let reached = self.reached(translated);
         let all_succeeded =
-            self.polls.iter().all(|&place| translated[place].operation.outcome() == Outcome::Ok);
+            self.polls.iter().all(|&index| translated[index].operation.outcome() == Outcome::Ok);
         let Some(&last) = self.polls.last() else { return };
         let calls = &mut translated[last].calls;
         calls.retain(|poll| last_offset(poll).is_some());

@@ -68,15 +68,15 @@ pub(super) fn around(
     }
     // Fold repetitions, and keep the groups of lines that are nearest to a point.
     let groups = fold(&lines, &offsets);
-    let places: Vec<usize> = offsets
+    let anchors: Vec<usize> = offsets
         .iter()
         .map(|offset| groups.partition_point(|group| lines[group[0]].bytes.start < *offset))
         .collect();
     let mut ranked: Vec<usize> = (0..groups.len()).collect();
     ranked.sort_by_cached_key(|&at| {
-        let distance = |&place: &usize| if at < place { place - at } else { at - place + 1 };
+        let distance = |&anchor: &usize| if at < anchor { anchor - at } else { at - anchor + 1 };
         let weight = if lines[groups[at][0]].is_notable() { 1 } else { NOTABLE_WEIGHT };
-        places.iter().map(distance).min().map(|distance| distance * weight)
+        anchors.iter().map(distance).min().map(|distance| distance * weight)
     });
     ranked.truncate(budget.lines);
     Ok(entries(&lines, &groups, &ranked, range, None))
