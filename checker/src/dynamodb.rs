@@ -35,7 +35,8 @@ use indexes::Indexes;
 pub const NOT_APPLICABLE: &str = "not applicable: the checks of responses, pagination, indexes, streams and TTL, \
                                   because this history does not record API calls";
 
-/// Adds each check for which the history has data, such as API calls, pages or index reads, whatever the model.
+/// Adds to `checks` those of responses, pagination, TTL and indexes, each only if the history has operations for it. The check
+/// of indexes is created with `strict_indexes`, and replaces one that is already in `checks`.
 pub fn add_checks(checks: &mut Vec<Box<dyn Check>>, history: &History<'_>, strict_indexes: bool) {
     let any = |wanted: fn(&Operation<'_>) -> bool| history.operations().iter().any(wanted);
     if has_calls(history) {
@@ -54,13 +55,14 @@ pub fn add_checks(checks: &mut Vec<Box<dyn Check>>, history: &History<'_>, stric
     }
 }
 
-/// Whether a history names the API calls of its operations.
+/// Whether any operation of the history names its DynamoDB API call.
 #[must_use]
 pub fn has_calls(history: &History<'_>) -> bool {
     history.operations().iter().any(|operation| operation.api().is_some())
 }
 
-/// The findings about streams and indexes, one for each wrong response, as earlier releases listed them.
+/// Runs the checks of streams and (strictly) of indexes, where the history has such reads. Returns one finding for each wrong
+/// response, without merging those that have one cause.
 #[doc(hidden)]
 #[must_use]
 pub fn unmerged_findings(history: &History<'_>) -> Vec<Finding> {

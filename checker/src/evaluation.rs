@@ -92,7 +92,7 @@ impl Evaluation {
         all.filter(|finding| finding.verification != Verification::Refuted)
     }
 
-    /// Each check's result by name.
+    /// Each check's result in its public form, by the check's name.
     #[must_use]
     pub fn checks(&self) -> BTreeMap<String, CheckResult> {
         self.reports.iter().map(|(name, report)| (name.clone(), report.view())).collect_tree()
@@ -104,13 +104,14 @@ impl Evaluation {
         self.remarks.iter().chain(of_checks).chain(&self.responses.blind_spot)
     }
 
-    /// The checks' combined result.
+    /// The worst result of any check: invalid, then unknown, then valid. Valid if no check has reported.
     #[must_use]
     pub fn validity(&self) -> Validity {
         self.reports.values().map(|report| report.valid).max().unwrap_or(Validity::Valid)
     }
 
-    /// Why the history proves too little, if its main check examined nothing or its final reads failed.
+    /// The first reason why the history proves too little to pass, if any: no operation was `ok`, the main check examined
+    /// nothing, or the final reads failed.
     #[must_use]
     pub fn vacuity(&self) -> Option<Vacuity> {
         self.vacuities().next()
@@ -155,8 +156,8 @@ pub fn features_of(evaluation: &Evaluation) -> &FeatureSupport {
     &evaluation.features
 }
 
-/// Overrides two facts that a run knows better than its history: how many operations were `ok`, and what the final
-/// reads covered.
+/// Returns `evaluation` with two facts that a run knows better than its history: whether any operation succeeded (`ok` is
+/// their number), and what the final reads covered. If `final_reads` is `None`, the history's coverage is kept.
 #[must_use]
 pub fn with_run(mut evaluation: Evaluation, ok: u64, final_reads: Option<FinalCoverage>) -> Evaluation {
     evaluation.responses.is_none_ok = ok == 0;
@@ -166,9 +167,9 @@ pub fn with_run(mut evaluation: Evaluation, ok: u64, final_reads: Option<FinalCo
     evaluation
 }
 
-/// Follows an evaluation, so that a caller can limit its time and memory and keep what was found until then.
+/// Callbacks that follow an evaluation, so that a caller can limit its time and memory and keep what was found until then.
 pub trait Progress: Send {
-    /// The budget of the next check, or `None` to stop.
+    /// Called before each check with its name and default budget. Returns the budget to use, or `None` to stop.
     fn budget(&mut self, _check: &'static str, usual: Budget) -> Option<Budget> {
         Some(usual)
     }
@@ -183,7 +184,7 @@ pub trait Progress: Send {
     fn finished(&mut self, check: &'static str, outcome: Finished);
 }
 
-/// The outcome of one check.
+/// Everything that one finished check produced: its report, and the data that goes with it.
 #[derive(Debug, Clone)]
 pub struct Finished {
     /// The check's report, with its findings explained in words.
@@ -247,7 +248,8 @@ impl Plan {
         }
     }
 
-    /// Runs the checks in turn, on the history for which the plan was made.
+    /// Runs the checks in turn, on the history for which the plan was made, and passes each outcome to `progress`. Stops early if
+    /// `progress` grants no budget.
     pub fn run(&self, history: &History<'_>, progress: &mut dyn Progress) {
         self.run_selected(history, &|_| true, progress);
     }
@@ -294,7 +296,8 @@ impl Plan {
         }
     }
 
-    /// Takes one check through all steps. A panic in a step is recorded as a defect of the outcome.
+    /// Runs one check, then verifies, names and explains its findings. `progress` hears of violations before they are verified.
+    /// A panic in a step is recorded as a defect of the outcome.
     fn run_check(
         &self,
         check: &dyn Check,
@@ -353,7 +356,8 @@ impl Plan {
         Finished { report, cases, features, summands, remarks, defects }
     }
 
-    /// The verified and diagnosed findings of a check on a part of the history.
+    /// Runs `check` on `part` of the history, with a reduced budget of steps, and returns its report with the findings verified
+    /// and named. Defects that verification exposes are added to `defects`.
     fn examine_again(
         &self,
         check: &dyn Check,
@@ -373,7 +377,8 @@ impl Plan {
         report
     }
 
-    /// Runs a check, and passes its violations on as soon as it finds them.
+    /// Runs a check, and passes its violations to `progress` as soon as it finds them. The returned findings are not yet
+    /// verified, named or explained.
     fn examine(
         &self,
         histories: &Histories<'_, '_>,
@@ -407,7 +412,7 @@ impl Plan {
     }
 
     /// Names the findings after their causes, maps them back to the history that the user gave, and writes their
-    /// explanations.
+    /// explanations. `refine` runs during the naming, and may rename and add findings.
     fn conclude(&self, histories: &Histories<'_, '_>, report: &mut Report, refine: impl FnOnce(&mut Report)) {
         self.name_findings(histories.checked, report, refine);
         if let Some(initial) = histories.initial {

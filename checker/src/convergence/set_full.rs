@@ -70,7 +70,7 @@ impl SetFull {
         Self { linearizable: false }
     }
 
-    /// The check for sets whose reads must show every element that was there when they began.
+    /// The check for sets whose reads must have every element that was known when they began. Stale elements are violations.
     #[must_use]
     pub fn linearizable() -> Self {
         Self { linearizable: true }
@@ -111,13 +111,13 @@ impl Check for SetFull {
 }
 
 ids! {
-    /// The number of an element of one set.
+    /// The index of an element in one set.
     ElementId;
-    /// The number of a read of one set, in the order of their invocations.
+    /// The index of a successful read of one set, in order of invocation.
     ReadId;
 }
 
-/// The position and time of a completion that proves an element's presence.
+/// The position in the history, and the time in nanoseconds, of a completion that proves an element's presence.
 #[derive(Clone, Copy)]
 struct Known {
     position: usize,
@@ -126,7 +126,7 @@ struct Known {
 
 struct Element<'h> {
     value: &'h Value,
-    /// The last `add`, and where it was invoked.
+    /// The last `add`. `call` is the position of its invocation.
     add: &'h Operation<'h>,
     call: usize,
     first_add: &'h Operation<'h>,
@@ -149,14 +149,14 @@ impl Element<'_> {
     }
 }
 
-/// One read. Its elements are a range of [`Object::members`].
+/// One successful read. `ret` is the position of its completion, and its elements are a range of [`Object::members`].
 struct Read<'h> {
     operation: &'h Operation<'h>,
     ret: usize,
     members: std::ops::Range<usize>,
 }
 
-/// What became of an element. `absent` is the last read without it.
+/// Whether an element is stable, lost or never read. `absent` is the last read without it.
 #[derive(PartialEq, Eq)]
 enum ElementOutcome {
     Stable { latency_ms: u64, absent: Option<ReadId> },
@@ -245,7 +245,8 @@ impl<'h> Object<'h> {
         element.attempted = element.attempted.or(may_be);
     }
 
-    /// Records a successful read. Reads must arrive in order of invocation.
+    /// Records a successful read: updates when its elements were known and last present, and tallies the unexpected and
+    /// duplicate ones. A result that is neither a list nor null is reported as undecided. Call in order of invocation.
     fn read(
         &mut self,
         operation: &'h Operation<'h>,
@@ -316,7 +317,7 @@ impl<'h> Object<'h> {
         holders
     }
 
-    /// Finds each element's last read without it. Scans the reads backwards, keeping the elements that were in all reads so
+    /// Sets each element's `last_absent`. Scans the reads backwards, keeping the elements that were in all reads so
     /// far. Each step is linear in the size of the read plus the number of elements dropped.
     fn find_last_absent(&mut self) {
         let mut present: Vec<ElementId> = self.elements.ids().collect();
@@ -343,8 +344,8 @@ impl<'h> Object<'h> {
         }
     }
 
-    /// Looks for an element's last absence among the reads that were invoked before its `add` but completed after that
-    /// invocation. They matter only if the last read with the element is one of them, and no later read lacks it.
+    /// Sets an element's `last_absent` from the reads that were invoked before its `add` but completed after that
+    /// invocation. Does nothing unless the last read with the element is one of them, and no read after the `add` lacks it.
     fn look_before_the_add(&mut self, id: ElementId) {
         let element = &self.elements[id];
         let Some(last_present) = element.last_present else { return };
@@ -364,13 +365,13 @@ impl<'h> Object<'h> {
         time.saturating_sub(since) / NANOSECONDS_PER_MS
     }
 
-    /// Whether an element was never acknowledged, and a fault may have destroyed its only copy before it was missed.
+    /// Whether an element was never acknowledged, and a fault may have destroyed its only copy before its last absence.
     fn may_be_destroyed(&self, element: &Element<'_>, faults: &[Fault<'_>]) -> bool {
         let missed = element.last_absent.map_or(0, |read| self.reads[read].ret);
         element.acknowledged.is_none() && faults.iter().any(|fault| fault.destroys_data(element.call, missed))
     }
 
-    /// The longest time for which reads lacked an element that then became stable.
+    /// The greatest stable latency of any element that was not removed, in nanoseconds. 0 if there is none.
     fn lag_ns(&self) -> u64 {
         let latency_ms = |element: &Element<'_>| match self.fate(element) {
             ElementOutcome::Stable { latency_ms, .. } if !element.removed => latency_ms,
@@ -380,6 +381,7 @@ impl<'h> Object<'h> {
     }
 
     /// Why the read `absent`, which may lag, does not prove that an element is lost. `None` if it does prove that.
+    /// `lag_ns` is the set's greatest stable latency, and `quiet` says when faults were active and writes had stopped.
     fn why_not_lost(
         &self,
         element: &Element<'_>,
@@ -434,7 +436,7 @@ impl<'h> Object<'h> {
     }
 }
 
-/// The elements of a set as it was read. Where there is no item, there are none.
+/// The elements in a read's result. Null (no item) is the empty set. `None` if the result is neither null nor a list.
 fn elements_of(value: &Value) -> Option<&[Value]> {
     match value {
         Value::Null => Some(&[]),

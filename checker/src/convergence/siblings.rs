@@ -54,7 +54,7 @@ use crate::verdict::collector::Findings;
 use crate::verdict::stats::Stat;
 use crate::verdict::{Budget, Check, Report, judge_by_examining};
 
-/// The check of siblings. Its name in verdicts is `siblings`.
+/// The check that concurrent writes, and only those, are kept as siblings. Its name in verdicts is `siblings`.
 #[derive(Debug, Clone, Copy)]
 pub struct Siblings {
     settle: std::time::Duration,
@@ -74,7 +74,7 @@ impl Siblings {
         Self { settle, ..self }
     }
 
-    /// The same check, which also looks for lost elements if the objects are carts. For sets, `set-full` does.
+    /// The same check, which if `is_cart` also reports `lost-element` for carts without versions. `set-full` covers sets.
     pub(crate) fn of_carts(self, is_cart: bool) -> Self {
         Self { is_cart, ..self }
     }
@@ -133,7 +133,7 @@ struct Counts {
     returned: u64,
 }
 
-/// The acknowledged writes of one key that can be reported as lost, by actor and counter.
+/// The acknowledged writes of one key that can be reported as lost, by actor and counter, and the deletes of that key.
 struct Versions {
     by_actor: FxHashMap<ActorId, Vec<(u64, OpId)>>,
     /// The deletes that did not fail, in order of invocation. Each has its invocation, and all that it and the earlier
@@ -176,7 +176,7 @@ enum Loss {
     Element { write: OpId, read: OpId },
 }
 
-/// A read that shows a write beside a version that this write had replaced.
+/// A false conflict: `read` returned the version of `write` together with the version `replaced`, which `write` had replaced.
 #[derive(Clone, Copy)]
 struct Conflict {
     write: OpId,
@@ -191,7 +191,7 @@ struct Audit<'b, 'h> {
 }
 
 impl Audit<'_, '_> {
-    /// Counts the siblings in a response, and finds false conflicts.
+    /// Counts the response `answer` and its siblings in the stats, and adds its false conflicts to `conflicts`.
     fn answered(&mut self, answer: OpId, conflicts: &mut Tally<OpId, Conflict>) {
         self.counts.answers += 1;
         let said = self.index.operation(answer).completion.and_then(|event| event.extra().siblings);
@@ -224,7 +224,7 @@ impl Audit<'_, '_> {
         });
     }
 
-    /// Finds pairs of writes that were assigned the same dot.
+    /// Adds to `losses` each write among one key's operations that has the dot of another, unless both carry the same token.
     fn same_dots(&self, key_ops: &[OpId], losses: &mut Tally<OpId, Loss>) {
         let index = self.index;
         for &op_id in key_ops {
@@ -239,7 +239,8 @@ impl Audit<'_, '_> {
         }
     }
 
-    /// Finds responses whose clock covers a write that they lack, and that nothing can have replaced.
+    /// Adds to `losses` each write that a response of the key lacks, although its clock covers the write and nothing can have
+    /// replaced it.
     fn lost(&self, key_ops: &[OpId], versions: &Versions, losses: &mut Tally<OpId, Loss>) {
         let index = self.index;
         for &answer in key_ops.iter().filter(|&&op_id| shows(index, op_id)) {
@@ -291,6 +292,7 @@ impl Audit<'_, '_> {
     }
 
     /// Reports `unresolved-siblings`: a final response still has a sibling that an acknowledged write had reconciled.
+    /// Reports once per such write, and counts the key if it ended with siblings. `end` holds the final responses.
     fn in_the_end(&mut self, key_ops: &[OpId], end: &End) {
         let index = self.index;
         let conflicts = end
@@ -329,8 +331,8 @@ impl Audit<'_, '_> {
         }
     }
 
-    /// The acknowledged write that reconciled this version with another one, and a read that had shown both
-    /// before that.
+    /// Returns `(write, read)`: the first of `writes` that replaced both the version `dot` and another one, and a read that had
+    /// returned both versions before that write was invoked.
     fn reconciled(&self, key_ops: &[OpId], writes: &[OpId], dot: Dot) -> Option<(OpId, OpId)> {
         let index = self.index;
         let write = |&&write: &&OpId| replaced::replaced(index, write, dot);
@@ -359,7 +361,8 @@ impl Audit<'_, '_> {
         });
     }
 
-    /// Checks that reads of a cart have every element whose `add` their clock covers, unless it may have been removed.
+    /// Adds to `losses`, once each, the elements that a read of a cart lacks although its clock covers their `add` and they
+    /// cannot have been removed. Also counts the removed elements that reappeared.
     fn cart(&mut self, key_ops: &[OpId], losses: &mut Tally<OpId, Loss>) {
         let index = self.index;
         let cart = Cart::new(index, key_ops);
@@ -409,7 +412,7 @@ struct Add<'h> {
     removed: Moment,
 }
 
-/// The elements of one cart.
+/// The acknowledged adds and removes of one cart.
 struct Cart<'h> {
     /// In order of invocation.
     adds: Vec<Add<'h>>,
@@ -441,8 +444,8 @@ impl<'h> Cart<'h> {
     }
 }
 
-/// Checks a cart whose responses carry no versions. Reads merge by union, so an element that is never removed must
-/// survive. Returns the number of such elements.
+/// Reports `lost-element` for each element of a cart that was acknowledged before the final responses `end`, was never
+/// removed, and is in none of them. Returns the number of elements checked: 0 if any operation has a dot or a timestamp.
 fn check_unversioned(index: &VersionIndex<'_>, key_ops: &[OpId], end: &End, findings: &mut Findings) -> u64 {
     // With timestamps, last-writer-wins may drop an element.
     if key_ops.iter().any(|&op_id| index.dots(op_id).is_some() || index.entry_at(op_id).stamp.is_some()) {

@@ -2,7 +2,7 @@
 //!
 //! For each successful read, among the writes to its key that were acknowledged before the read was invoked:
 //!
-//! - **k**, versions behind: the number that the read lacks (`version_index` defines "lacks").
+//! - **k**, versions behind: the number that the read lacks.
 //! - **Δ**, time behind: from the completion of the first write that it lacks to the read's invocation. Had the read begun
 //!   that much earlier, it would have overlapped the write. This is the Δ of Golab, Li & Shah (2011) for one read with a
 //!   known version order: a key is Δ-atomic for the greatest Δ of its reads.
@@ -13,7 +13,7 @@
 //! Both are 0 for a read that lacks nothing. Both are lower bounds, because a read may lack a write that no response
 //! reveals. Under last-writer-wins, a write that lost does not count as missing. Without versions, both are measured
 //! by real time, so a later write that lost does count. Such a read is `too-stale` only if it shows the initial state, or
-//! if every write of its key was due and it differs from the final reads (`write_order`).
+//! if every write of its key was acknowledged more than the bound before it, and it differs from the final reads.
 //!
 //! For each kind of read (`eventual`, `strong`, `eventual query`, …), the stats give the fraction of stale reads,
 //! percentiles of k and Δ, and the curve of *probabilistically bounded staleness* (Bailis et al. 2012): how many reads
@@ -64,7 +64,7 @@ use crate::verdict::{Budget, Check, Report, judge_by_examining};
 use distribution::Distribution;
 use write_index::{Column, ColumnId};
 
-/// The check of staleness. Its name in verdicts is `staleness`. Without a bound it measures only.
+/// The check that measures how far reads lag, and reports those beyond a bound, if any. Its name in verdicts is `staleness`.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Staleness {
     rules: Rules,
@@ -72,7 +72,8 @@ pub struct Staleness {
 }
 
 impl Staleness {
-    /// The check for a store with these rules, whose reads may lag by at most `max`.
+    /// The check for a store whose reads may lag by at most `max`. With `None` it only measures. `rules` say what may be assumed
+    /// of the store, such as that it orders writes in real time.
     #[must_use]
     pub fn new(rules: Rules, max: Option<Duration>) -> Self {
         Self { rules, max }
@@ -111,7 +112,7 @@ impl Check for Staleness {
 struct ReadLag {
     versions: u64,
     time_ns: u64,
-    /// The first acknowledged write that it lacks.
+    /// The first acknowledged write that the read lacks.
     write: OpId,
 }
 
@@ -142,7 +143,8 @@ impl FinalState {
 /// The columns of one incarnation of a key, each with its newest acknowledged write so far.
 type Written = Vec<(ColumnId, Option<OpId>)>;
 
-/// The incarnation in which an acknowledged write created a comparable version.
+/// The incarnation of its key to which the version of `write` belongs. `None` if the operation is not an acknowledged write,
+/// or its incarnation is unknown.
 fn life_written(index: &VersionIndex<'_>, write: OpId) -> Option<LifeId> {
     let entry = index.entry_at(write);
     match index.order(write) {
@@ -271,8 +273,8 @@ impl<'b, 'h> Audit<'b, 'h> {
         self.index.operation(read).invocation.time.saturating_sub(answered)
     }
 
-    /// For keys whose writes only real time orders, replaces the reads in `too_stale` with those that are too stale in
-    /// any order of the writes. Returns the number of reads that were dropped as unproved.
+    /// For keys whose writes only real time orders, replaces the reads in `too_stale` with those that lag by more than
+    /// `max_ns` in any order of the writes. Does nothing if `rules` guarantee real-time order. Returns how many it dropped.
     fn keep_proved(&mut self, rules: Rules, max_ns: u64, quiet: &QuietPeriods<'_>) -> u64 {
         let index = self.index;
         let shown = LazyCell::new(|| ObservedWrites::new(index));
@@ -297,7 +299,8 @@ impl<'b, 'h> Audit<'b, 'h> {
     }
 
     /// The lag of a read that differs from the final state, although every write of its key was acknowledged more than
-    /// `max_ns` before it. Such a read is too stale in any order of the writes. `None` for any other read.
+    /// `max_ns` before it. Such a read is too stale in any order of the writes, and counts as one version behind. `None` for
+    /// any other read, and for a value that nobody wrote. `shown` maps reads to the writes whose values they returned.
     fn lag_behind(
         &self,
         state: FinalState,

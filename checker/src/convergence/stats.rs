@@ -36,7 +36,8 @@ pub(super) fn record(counts: &impl Serialize, findings: &mut Findings) {
     }
 }
 
-/// Records the stats that these checks share, including the number of keys per version order.
+/// Records as stats the numbers of keys, sessions, successful reads and acknowledged writes, and the number of keys by what
+/// orders their versions: clocks, timestamps, integers, real time (only with `rules.ordered_writes`) or nothing.
 pub(super) fn summarize(index: &VersionIndex<'_>, rules: Rules, findings: &mut Findings) {
     let mut orders = Map::new();
     for order in [Order::Clock, Order::Timestamp, Order::Integer, Order::RealTime] {

@@ -32,7 +32,8 @@ pub(super) fn is_unordered(index: &VersionIndex<'_>, rules: Rules, op_id: OpId) 
     !rules.ordered_writes && index.order(op_id) == Order::RealTime
 }
 
-/// Whether a key with these operations has one write, which was acknowledged, and no delete.
+/// Whether a key with these operations has one write, which was acknowledged, and no delete. Failed operations and the initial
+/// value do not count.
 pub(super) fn is_written_once(index: &VersionIndex<'_>, key_ops: &[OpId]) -> bool {
     let entries =
         key_ops.iter().filter(|&&op_id| !index.is_initial(op_id)).map(|&op_id| index.entry_at(op_id));
@@ -42,6 +43,7 @@ pub(super) fn is_written_once(index: &VersionIndex<'_>, key_ops: &[OpId]) -> boo
 }
 
 /// Whether the final reads of a key would prove that a write of it is lost, in whichever order the store puts its writes.
+/// That takes final reads, an acknowledged write, and either versions, a set element that nobody removed, or no second write.
 fn would_prove_loss(index: &VersionIndex<'_>, key_ops: &[OpId], quiet: &QuietPeriods<'_>) -> bool {
     let is_acknowledged =
         |&op_id: &OpId| index.entry_at(op_id).is_ok() && index.entry_at(op_id).act == Action::Write;
@@ -64,7 +66,8 @@ fn keeps_an_element(index: &VersionIndex<'_>, key_ops: &[OpId]) -> bool {
     })
 }
 
-/// Whether a read shows the state from before the first write of its key.
+/// Whether a read certainly returned the state from before the first write of its key: the stated initial value, or the
+/// absence of a register that cannot have been deleted. `shown` maps reads to the writes whose values they returned.
 pub(super) fn shows_initial_state(index: &VersionIndex<'_>, shown: &ObservedWrites<'_>, read: OpId) -> bool {
     let key = index.entry_at(read).key;
     if index.operation(read).result().is_some_and(Value::is_null) {
@@ -75,7 +78,8 @@ pub(super) fn shows_initial_state(index: &VersionIndex<'_>, shown: &ObservedWrit
 }
 
 /// Reports that `count` cases would be violations under [`Rules::ordered_writes`]. `subject` describes them in the
-/// warning. If there are any, and no key could have proved a loss, the check becomes undecided.
+/// warning. If there are any, and no key could have proved a loss, the check becomes undecided. If a key could have, that is
+/// recorded as evidence, whatever `count` is. Does nothing if `rules.ordered_writes` is set.
 pub(super) fn report_unproved(
     history: &History<'_>,
     rules: Rules,

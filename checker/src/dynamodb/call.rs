@@ -6,7 +6,7 @@ use serde_json::Value;
 use super::item::{INDEX_KEY, Item, Layout, shorten};
 use crate::history::{Key, Operation, elements};
 
-/// What the checks need to know of a workload's table.
+/// How a workload's table stores its data: the layout of its items, and the prefix of its partition keys.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Schema {
     pub(super) layout: Layout,
@@ -21,7 +21,8 @@ impl Schema {
         Self { layout, prefix: prefix.to_owned() }
     }
 
-    /// An item's key as histories write it: `pk` or `pk/sk`.
+    /// An item's key as histories write it: `pk/sk`, or `pk` if the sort key is missing or `-`. The table's prefix is removed,
+    /// and a missing partition key is `(none)`.
     pub(super) fn key_of(&self, item: Item<'_>) -> Key {
         let (pk, sk) = item.key();
         let pk = pk.map_or("(none)", |pk| pk.strip_prefix(&self.prefix).unwrap_or(pk));
@@ -64,7 +65,8 @@ impl Call {
         Self { api: api.to_owned(), request, response, error }
     }
 
-    /// Normalises the call to the form that is recorded and checked.
+    /// Reduces the call to the form that is recorded and checked: drops `TableName` and the response members that no check
+    /// reads, abbreviates items that follow `layout`, and shortens long values other than expressions.
     pub(super) fn abbreviate(&mut self, layout: Layout) {
         if let Value::Object(request) = &mut self.request {
             request.remove("TableName");
@@ -125,7 +127,7 @@ pub(super) struct Calls {
 }
 
 impl Calls {
-    /// An operation's recorded calls, if it has any.
+    /// Parses the calls recorded with an operation's completion. `None` if there are none, and an error if they are malformed.
     pub(super) fn of(operation: &Operation<'_>) -> Option<Result<Self, serde_json::Error>> {
         let text = operation.completion?.value.observation()?.calls.as_ref()?;
         Some(serde_json::from_str(text.get()))

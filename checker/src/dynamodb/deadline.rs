@@ -22,13 +22,13 @@ pub fn argument() -> Value {
     json!([DEADLINE])
 }
 
-/// Whether a read has that [`argument`].
+/// Whether `value`, the argument of a read, is `["deadline"]`.
 #[must_use]
 pub fn is_argument(value: &Value) -> bool {
     value.as_array().is_some_and(|list| *list == [DEADLINE])
 }
 
-/// Whether the run stopped waiting with this read, and no bound applied.
+/// Whether `read` is the last read of a run that does not bound the lag: it is marked eventual and has `["deadline"]`.
 pub(super) fn is_unbounded(read: &Operation<'_>) -> bool {
     read.is_eventual() && is_argument(read.argument())
 }

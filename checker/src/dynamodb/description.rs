@@ -7,7 +7,8 @@ use serde_json::Value;
 use super::call::Call;
 use super::rule::Deviations;
 
-/// Members of CreateTable that a table's description repeats. A stream's description repeats the first two.
+/// Members of CreateTable that a table's description repeats, each with the note for a difference. A stream's description
+/// repeats the first two.
 const REPEATED: [(&str, &str); 6] = [
     ("TableName", "a description that differs from the request in `TableName`"),
     ("KeySchema", "a description that differs from the request in `KeySchema`"),

@@ -26,7 +26,7 @@ use crate::verdict::{Anomaly, CheckResult, Facet, Report};
 
 type Diagnosis = Option<DiagnosisFacts>;
 
-/// A finding with its operations.
+/// A finding, with the operations from which its cause is inferred.
 struct FindingToDiagnose<'a, 'h> {
     anomaly: &'a Anomaly,
     /// The operation at fault, if the check knows it and no other cause fits.
@@ -40,7 +40,8 @@ struct FindingToDiagnose<'a, 'h> {
 }
 
 impl FindingToDiagnose<'_, '_> {
-    /// Adds an operation to the finding's context, so that reports show it and its requests.
+    /// Returns a reference to `operation`, and marks it to be added to the finding's context, so that reports show it and its
+    /// requests. Only the last one cited is added.
     fn cite(&self, operation: &Operation<'_>) -> Op {
         self.cited.set(Some(operation.index));
         operation.into()
@@ -55,7 +56,7 @@ impl FindingToDiagnose<'_, '_> {
         serde_json::json!(self.anomaly.key)
     }
 
-    /// Whether the check found that an outdated response explains everything.
+    /// Whether the finding's name says that a response was stale: it has that severity, or is `stale-image`.
     fn is_stale(&self) -> bool {
         Severity::of(&self.anomaly.kind) == Severity::Stale || self.is(STALE_IMAGE)
     }
@@ -78,7 +79,8 @@ impl FindingToDiagnose<'_, '_> {
             .all(|at| fits(&self.related[at]) && !has_older_value(&self.related[at]))
     }
 
-    /// Whether a diagnosis renames the finding. Otherwise it is only listed in `also_fits`.
+    /// Whether a diagnosis renames the finding. Otherwise it is only listed in `also_fits`, as is a loss that a stale response
+    /// explains as well, or a transaction's write that was not missing permanently.
     fn is_named_after(&self, diagnosis: &DiagnosisFacts) -> bool {
         match diagnosis {
             DiagnosisFacts::UnseenTransactionWrite { is_permanent, .. } => *is_permanent,
@@ -92,7 +94,7 @@ impl FindingToDiagnose<'_, '_> {
     }
 }
 
-/// Whether a read covers many items, and so can omit one.
+/// Whether a read is a Query, Scan or BatchGetItem, which covers many items and so can omit one.
 fn is_bulk(read: &Operation<'_>) -> bool {
     is_paged(read) || read.api() == Some("BatchGetItem")
 }
@@ -105,7 +107,7 @@ fn omission(read: &Operation<'_>, key: Value) -> DiagnosisFacts {
     }
 }
 
-/// Whether a diagnosis can give a finding this name. Diagnosis runs only after the whole history is checked.
+/// Whether `name` is one of the DynamoDB-specific anomaly names that a diagnosis can give a finding.
 #[must_use]
 pub fn may_rename_to(name: &str) -> bool {
     [
@@ -136,7 +138,8 @@ pub fn diagnose(history: &History<'_>, result: &mut CheckResult) {
     *result = report.into_result(history);
 }
 
-/// Diagnoses typed findings, renaming those whose cause is known.
+/// Renames the `findings` whose cause is known, and attaches the API calls of their proofs to the others. Does nothing if the
+/// history records no API calls.
 #[doc(hidden)]
 pub fn diagnose_findings(history: &History<'_>, findings: &mut [Finding]) {
     if !findings.is_empty()
@@ -199,7 +202,7 @@ impl<'a, 'h> Diagnoser<'a, 'h> {
     }
 }
 
-/// The API calls of a proof, each once.
+/// The distinct names of the API calls of a proof's operations, in order of first appearance.
 fn calls(proof: &[&Operation<'_>]) -> Vec<String> {
     let mut seen = BTreeSet::new();
     proof.iter().filter_map(|op| op.api()).filter(|api| seen.insert(*api)).map(str::to_owned).collect()

@@ -22,7 +22,7 @@ pub enum ErrorClass {
 }
 
 impl ErrorClass {
-    /// The class of an error's name or a cancellation reason.
+    /// Classifies an error by its name in the history, or a cancelled transaction by its reason code.
     #[must_use]
     pub fn of(error: &str) -> Self {
         match error {
@@ -53,14 +53,16 @@ impl ErrorClass {
     }
 }
 
-/// Whether the server states, by status, error name or message, that it lacks what was requested.
+/// Whether an error says that the server does not support the request: it is `http-501`, or its `name` or `message` has words
+/// such as "unsupported". Such words do not count in network errors, access errors, or errors that may pass on a retry.
 #[must_use]
 pub fn says_unsupported(name: &str, message: &str) -> bool {
     let is_denied = denies_support(name) || denies_support(message);
     name == "http-501" || (is_denied && concerns_request(name) && !may_pass(name, message))
 }
 
-/// Whether an error is about the caller or the table, and so says nothing about the server's features.
+/// Whether an error's name is about authentication, permissions, a token or a resource such as the table. Such an error says
+/// nothing about the server's features.
 #[must_use]
 pub fn concerns_access(name: &str) -> bool {
     const IN_NAMES: [&str; 8] =
@@ -119,7 +121,7 @@ pub enum ClientFailure {
     Garbage,
     /// It reported success, with a result that the history cannot hold.
     UnusableResult,
-    /// A linked client panicked or misused a response.
+    /// A client written in Rust and linked with growler panicked or misused a response.
     Bug,
     /// It could not be started.
     NotRunning,
@@ -141,7 +143,7 @@ impl ClientFailure {
         Self::Busy,
     ];
 
-    /// Its name in the history.
+    /// The error name that the history records for this failure, such as `client-timeout`.
     #[must_use]
     pub const fn name(self) -> &'static str {
         match self {

@@ -42,12 +42,12 @@ pub(crate) use outline::Outline;
 /// The name of the model and of its check.
 pub const NAME: &str = "global-table";
 
-/// One key may use the budget divided by this number, so that a hard key leaves enough for the others.
+/// The search for one key may use the budget of steps divided by this number, so that a hard key leaves enough for the others.
 const BUDGET_SHARES: u64 = 50;
 
 #[derive(Default)]
 pub(crate) struct GlobalTable {
-    /// The outline of a long history, of which the check sees only a batch at a time.
+    /// The regions and time span of the whole history, if the check sees only a batch of its keys at a time.
     pub(crate) whole: Option<Outline>,
 }
 
@@ -102,7 +102,8 @@ impl Check for GlobalTable {
     }
 }
 
-/// Reports the reads of values that no write explains, and returns the other reads and the writes that did not fail.
+/// Reports each read among `all`, one key's writes and successful reads, that is a `phantom-value`, `aborted-read` or
+/// `future-read`. Returns the other reads and the writes that did not fail.
 fn with_known_origin<'h>(key: &Key, all: &[Access<'h>], findings: &mut Findings) -> Vec<Access<'h>> {
     let mut kept = Vec::new();
     for access in all.iter().filter(|access| access.operation.outcome() != Outcome::Fail) {

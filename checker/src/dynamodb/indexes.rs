@@ -51,7 +51,7 @@ pub(crate) fn is_well_formed(read: &Operation<'_>) -> bool {
     IndexRead::new(read).is_some()
 }
 
-/// The versions of each item.
+/// The table's contents over time: the versions of each item, by the item's key.
 struct Table<'h>(BTreeMap<String, Versions<'h>>);
 
 impl<'h> Table<'h> {
@@ -63,7 +63,8 @@ impl<'h> Table<'h> {
             .map(Self)
     }
 
-    /// Every item in the read's partitions that the read does not show as required.
+    /// Compares an index read with the items of the partitions that it covers. Returns an item's key and the broken rule for
+    /// each missing, outdated or doubled entry. `requirement` says which writes the index has to reflect.
     fn compare(&self, read: &IndexRead<'h>, requirement: Requirement) -> Vec<(&str, IndexRule)> {
         let mut prefixes: Vec<_> =
             read.partitions.iter().filter_map(Value::as_str).map(|pk| format!("{pk}/")).collect();
@@ -92,12 +93,12 @@ fn facts(read: &IndexRead<'_>, rule: IndexRule) -> IndexFacts {
     }
 }
 
-/// The sentence for a difference that is not a violation.
+/// Describes how the entry of `key` in `read` breaks `rule`, for use in a warning or an undecided result.
 fn sentence(history: &History<'_>, read: &IndexRead<'_>, key: &str, rule: &IndexRule) -> String {
     facts(read, rule.clone()).explain(&Narrator::new(history.operations()), &format!("key {key}"))
 }
 
-/// Reports a wrong entry. All reads that are wrong about the same write become one finding.
+/// Adds a finding that the entry of `key` in `read` breaks `rule`. Findings about the same write are merged.
 fn report(findings: &mut Findings, read: &IndexRead<'_>, key: &str, rule: IndexRule) {
     let (name, cause) = (rule.name(), rule.states().first().map(|write| write.operation));
     let cited = rule.states().into_iter().filter_map(|state| state.operation.index());
@@ -129,7 +130,9 @@ impl Indexes {
         findings.report()
     }
 
-    /// Checks the rules that apply to each read separately. Returns the reads that lack an entry.
+    /// Reports entries that no write explains in any successful index read, and compares each strong read of the local index
+    /// with the acknowledged writes. Records stats and the warning about vanished entries. Returns the strong local reads that
+    /// lack an entry.
     fn check_reads<'h>(
         self,
         history: &History<'h>,
@@ -178,7 +181,8 @@ impl Indexes {
     }
 }
 
-/// The sentences for a global index that still differs from the table in its last read.
+/// The message for a global index whose last `read` still has `differences` from the table, by key. It calls an entry probably
+/// lost if the index has applied later writes.
 fn describe_deadline<'h>(
     history: &History<'h>,
     table: &Table<'h>,
@@ -205,8 +209,8 @@ fn describe_lag(history: &History<'_>, read: &IndexRead<'_>, differences: &[(&st
 }
 
 /// Checks that each global index matches the table after the last write. A difference is a violation only in a read
-/// that is not marked eventual, which is the read at a bounded deadline. Returns the reads of that kind that lack an
-/// entry.
+/// that is not marked eventual, which is the read at a bounded deadline. Without such a read, an index that is not seen to match
+/// is reported as undecided or not tested. Returns the reads at a bounded deadline that lack an entry.
 fn check_convergence<'h>(history: &History<'h>, table: &Table<'h>, findings: &mut Findings) -> Vec<Skip<'h>> {
     let (operations, mut skipping) = (history.operations(), Vec::new());
     let writes = operations.iter().filter(|operation| operation.f() == "write");

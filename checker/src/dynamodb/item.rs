@@ -50,7 +50,7 @@ pub enum Layout {
 }
 
 impl Layout {
-    /// The attributes that every item has, with their types. The first holds the item's value.
+    /// The attributes that every item has, as pairs of name and DynamoDB type. The first holds the item's value.
     pub(super) fn required(self) -> &'static [(&'static str, &'static str)] {
         const N: &str = "N";
         match self {
@@ -75,7 +75,7 @@ impl Layout {
         }
     }
 
-    /// The attribute that only some items have.
+    /// The name and DynamoDB type of the attribute that only some items of this layout have, if there is one.
     pub(super) fn optional(self) -> Option<(&'static str, &'static str)> {
         match self {
             Self::Indexed => Some((INDEX_KEY, "S")),
@@ -89,7 +89,8 @@ impl Layout {
         matches!(self, Self::Composite | Self::Indexed)
     }
 
-    /// The attributes that follow from an item's value and sort key, in DynamoDB's JSON.
+    /// The attributes that follow from an item's value and sort key, in DynamoDB's JSON: the number itself, its repeats in a
+    /// composite item, and the index key, if any, of an indexed one. The primary key is not included.
     #[must_use]
     pub fn attributes(self, sort_key: &str, value: i64) -> Map<String, Value> {
         let number = json!({"N": value.to_string()});
@@ -106,7 +107,7 @@ impl Layout {
         attributes
     }
 
-    /// The short form of an item or a key, if it has one.
+    /// The short form `[pk, sk, value, x]` of an item or a key. `None` unless it is exactly what this layout prescribes.
     pub(super) fn abbreviate(self, item: &Map<String, Value>) -> Option<Value> {
         let pk = scalar(item.get("pk")?, "S")?;
         let text = |name| item.get(name).and_then(|attribute| scalar(attribute, "S"));
@@ -144,7 +145,7 @@ pub fn index_key(key: &str, value: i64) -> Option<&'static str> {
     (!moves || turn % 5 != 4).then(|| INDEX_KEYS[(turn % 4) as usize])
 }
 
-/// The content of an attribute value, if it has this type and no other.
+/// The content of a DynamoDB attribute value such as `{"N": "1"}`, if its only type is `of_type`.
 pub(super) fn typed<'v>(attribute: &'v Value, of_type: &str) -> Option<&'v Value> {
     attribute.as_object().filter(|types| types.len() == 1)?.get(of_type)
 }
@@ -157,7 +158,8 @@ pub(super) fn integer(attribute: &Value) -> Option<i64> {
     scalar(attribute, "N")?.parse().ok()
 }
 
-/// Replaces each long string with its beginning, length and hash, so that different strings stay different.
+/// Replaces each string over 200 bytes, at any depth, with its beginning, length and hash, so that different strings
+/// stay different.
 pub fn shorten(value: &mut Value) {
     match value {
         Value::String(text) if text.len() > TEXT_BYTES_MAX => {
@@ -197,12 +199,12 @@ impl<'v> Item<'v> {
         if self.0.is_array() { self.0[2].as_i64() } else { integer(&self.0[layout.required()[0].0]) }
     }
 
-    /// Whether it has key attributes and nothing else.
+    /// Whether it is an abbreviated key: it has key attributes and nothing else.
     pub(super) fn is_key(self) -> bool {
         self.0.is_array() && self.0[2].is_null()
     }
 
-    /// Its attributes in DynamoDB's JSON.
+    /// All its attributes in DynamoDB's JSON, rebuilt from `layout` if it is abbreviated. Long strings stay shortened.
     pub(super) fn expand(self, layout: Layout) -> Map<String, Value> {
         if let Value::Object(attributes) = self.0 {
             return attributes.clone();

@@ -3,7 +3,8 @@
 //! A *cursor* is a page's `LastEvaluatedKey`. An `Inspection` holds the API calls of one operation, and collects their
 //! violations.
 //!
-//! Whether an item was skipped depends on concurrent writes. The general engines decide that from the projected reads.
+//! Whether an item was skipped depends on concurrent writes. Checks such as that of linearizability decide that, treating a
+//! page as one read of each item that it covers.
 
 use std::collections::BTreeMap;
 
@@ -31,7 +32,7 @@ pub(crate) const NAME: &str = "pagination";
 
 #[derive(Default)]
 pub(crate) struct Pagination {
-    /// The written keys of a long history, of which the check sees only a batch at a time.
+    /// The keys written anywhere in the history, if the check sees only a batch of its operations at a time.
     written: FxHashSet<Key>,
 }
 
@@ -41,8 +42,8 @@ impl Pagination {
     }
 }
 
-/// Whether this check must be given the written keys, to find items that nobody wrote. False for sets and banks, whose own checks
-/// find them.
+/// Whether, for the model with this name, the check must be given the whole history's written keys, to find items that nobody
+/// wrote. False for `set` and `bank`, whose own checks find them.
 pub(crate) fn needs_written_keys(model: &str) -> bool {
     !matches!(model, "set" | "bank")
 }
@@ -227,7 +228,8 @@ fn order(inspection: &mut Inspection<'_>, call: &Call, items: &[(usize, Item<'_>
     }
 }
 
-/// Checks a page's `Count`, `ScannedCount`, `Limit` and size. `fresh` is the number of items that are not repeats.
+/// Checks a page's `Count` and `ScannedCount` against its items, and that it keeps to the request's `Limit`. A missing count or
+/// a page over 1 MB is only noted. `fresh` is the number of items that are not repeats.
 fn counts(inspection: &mut Inspection<'_>, call: &Call, fresh: usize) {
     let items = call.items().count();
     let number = |value: &Value| usize::try_from(value.as_u64()?).ok();

@@ -12,8 +12,8 @@ use super::call::Schema;
 use super::item::{INDEX_KEY, Item, Layout, integer, shorten};
 use crate::history::{EventType, Key};
 
-/// The value of a composite item in DynamoDB's JSON. If its attributes disagree, an object with the value of each.
-/// `projection` is the request's ProjectionExpression.
+/// The number that a composite `item`, given in DynamoDB's JSON, stores. If its attributes disagree, an object with the value
+/// of each. Only the attributes in `projection`, the request's ProjectionExpression, are compared; `None` means all.
 #[must_use]
 pub fn register_value(layout: Layout, item: &Value, projection: Option<&str>) -> Value {
     let mut names = layout.required().iter().copied().chain(layout.optional()).map(|(name, _)| name);
@@ -28,7 +28,8 @@ pub fn register_value(layout: Layout, item: &Value, projection: Option<&str>) ->
     names.by_ref().filter(|name| is_projected(name)).map(part).collect()
 }
 
-/// The number in an attribute of a composite item, or else the attribute as text.
+/// What the attribute `name` of a composite item holds: its number, the string of the index key, or null if it is missing. A
+/// malformed attribute gives its JSON text, shortened if long.
 fn attribute_value(name: &str, attribute: &Value) -> Value {
     let value = match name {
         _ if attribute.is_null() => Some(Value::Null),
@@ -46,7 +47,7 @@ fn attribute_value(name: &str, attribute: &Value) -> Value {
     value
 }
 
-/// An item's key and value, as an index read lists them.
+/// `[key, value]` of an `item` in DynamoDB's JSON, as the result of an `index-read` lists it. Long strings are shortened.
 #[must_use]
 pub fn index_entry(table: &Schema, item: &Value) -> Value {
     let mut entry = json!([table.key_of(Item(item)), register_value(table.layout, item, None)]);
@@ -54,12 +55,13 @@ pub fn index_entry(table: &Schema, item: &Value) -> Value {
     entry
 }
 
-/// The reads of single registers that a response amounts to.
+/// The values that one page or batch returned, by key, to be recorded as reads of single registers.
 #[derive(Debug)]
 pub struct Reads(BTreeMap<Key, Vec<Value>>);
 
 impl Reads {
-    /// Projects the returned items, which are in DynamoDB's JSON.
+    /// Groups the values of the returned `items`, which are in DynamoDB's JSON, by key. `projection` is the request's
+    /// ProjectionExpression.
     #[must_use]
     pub fn new(table: &Schema, items: impl Iterator<Item = Value>, projection: Option<&str>) -> Self {
         let mut values: BTreeMap<Key, Vec<Value>> = BTreeMap::new();
@@ -70,7 +72,7 @@ impl Reads {
         Self(values)
     }
 
-    /// What was read of a key: null if the item was left out, a list if it came more than once.
+    /// The value that was read for a key: null if the item was left out, and a list of values if it came more than once.
     #[must_use]
     pub fn of(&self, key: &Key) -> Value {
         match self.0.get(key).map(Vec::as_slice) {

@@ -23,14 +23,15 @@ use super::rule::Inspection;
 use super::{description, pagination, responses};
 use crate::history::Observation;
 
-/// The most bytes of JSON to record for one operation's calls; later calls are dropped until the rest fit. It is well below the
-/// longest line that readers of histories accept.
+/// The most bytes of JSON to record for one operation's calls; the later half is dropped until the rest fit. It is well
+/// below the longest line that readers of histories accept.
 const CALLS_BYTES_MAX: usize = 2 << 20;
 
-/// What the history should record of one operation's calls. None if there are no calls.
+/// What the history should record of one operation's calls: the API name of the last, and their abbreviated bodies if these
+/// break a rule, are truncated or add to the operation's events. `None` if there are no calls.
 ///
 /// `truncated` says that some responses were discarded for their size. `note` is called for each harmless deviation
-/// from DynamoDB, with the position of its call.
+/// from DynamoDB, with the index of its call in `list` and its description.
 pub fn observe(
     table: &Schema,
     mut list: Vec<Call>,
@@ -65,7 +66,8 @@ pub fn observe(
     }
 }
 
-/// Reports descriptions of tables and streams that differ from what these calls requested.
+/// Calls `note` for each way in which a returned description of a table or stream differs from what `calls` requested. Its
+/// arguments are the index of the call and a text that names the difference.
 pub fn note_descriptions(calls: &[Call], mut note: impl FnMut(usize, &'static str)) {
     description::oddities(calls).into_iter().for_each(|(call, what)| note(call, what));
 }

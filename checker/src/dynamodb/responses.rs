@@ -189,7 +189,8 @@ fn leaves_item_absent(inspection: &Inspection<'_>, update: &Call) -> bool {
         && (finds_item(control_read, control), finds_item(read, update)) == (Some(true), Some(false))
 }
 
-/// The attribute that the operation's previous call removed, if `update` returns that same item with `ALL_NEW`.
+/// The attribute that the operation's previous call successfully removed with `REMOVE`, if `update` requests that same item
+/// with `ALL_NEW`.
 fn removed_before<'c>(inspection: &Inspection<'c>, update: &Call) -> Option<&'c str> {
     let removal = inspection.earlier().last()?;
     let is_acknowledged = removal.error.is_none() && !removal.response.is_null();
@@ -216,7 +217,7 @@ fn return_values(inspection: &mut Inspection<'_>, call: &Call) {
 }
 
 /// Checks that `returned`, the result of `UPDATED_NEW`, has the updated attributes with their new values, and no others. A
-/// missing attribute, or an added key attribute, is only a note.
+/// missing attribute, or an added key attribute, is only a note. Anything else is added to `inspection` as `wrong-return-values`.
 fn updated_attributes(inspection: &mut Inspection<'_>, request: &Value, returned: &Value) {
     let (layout, target) = (inspection.table.layout, attributes::target(request));
     let mut returned = Item(returned).expand(layout);

@@ -43,7 +43,8 @@ pub const NAME: &str = "restore";
 
 pub(crate) struct Restores;
 
-/// The window of a restore, and the operation that took its backup, if it restores a backup.
+/// The window of a restore, and the operation that took its backup, if it restores a backup. The error says that the history
+/// does not have exactly one such `backup` that did not fail.
 fn window<'h>(request: &Request, history: &History<'h>) -> Result<(Window, Option<Operation<'h>>), String> {
     let (from, to, backup) = match request.source {
         Source::Time(time) => (time, time, None),
@@ -62,8 +63,8 @@ fn window<'h>(request: &Request, history: &History<'h>) -> Result<(Window, Optio
     Ok((Window { from: from.saturating_sub(tolerance), to: to.saturating_add(tolerance) }, backup))
 }
 
-/// Checks a successful restore, adds its violations to `findings`, and returns its row for the report. The error says why the
-/// restore cannot be checked.
+/// Checks a successful restore, adds its violations to `findings`, and returns its row of the stats: a JSON object with its
+/// window, sizes and number of violations, and whether it is conclusive (`usable`). The error says why it cannot be checked.
 fn check<'h>(
     operation: &Operation<'h>,
     history: &History<'h>,

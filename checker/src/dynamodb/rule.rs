@@ -12,7 +12,7 @@ use crate::history::{Key, Operation};
 use crate::verdict::collector::Findings;
 use crate::verdict::stats::Stat;
 
-/// Harmless deviations from DynamoDB's responses, each with the position of its call.
+/// Harmless deviations from DynamoDB's responses, each as the index of its call and a text that describes it.
 pub(super) type Deviations = BTreeSet<(usize, &'static str)>;
 
 pub(super) struct Violation {
@@ -23,7 +23,7 @@ pub(super) struct Violation {
     pub(super) rule: CallRule,
 }
 
-/// What the rules found in the calls of one operation.
+/// The calls of one operation, and the violations and harmless deviations that rules have found in them so far.
 pub(super) struct Inspection<'c> {
     pub(super) table: &'c Schema,
     pub(super) calls: &'c [Call],
@@ -39,7 +39,7 @@ impl<'c> Inspection<'c> {
         Self { table: &calls.table, calls: &calls.list, current: 0, violations, oddities }
     }
 
-    /// Applies a rule to each call that has a response.
+    /// Applies a rule to each call that has a response, in order, making each the current call in turn.
     pub(super) fn each(&mut self, mut rule: impl FnMut(&mut Self, &'c Call)) {
         for (at, call) in self.calls.iter().enumerate().filter(|(_, call)| !call.response.is_null()) {
             self.current = at;
@@ -52,7 +52,8 @@ impl<'c> Inspection<'c> {
         &self.calls[..self.current]
     }
 
-    /// Reports a violation by the current call. Only the first of each kind per operation is kept.
+    /// Records a violation by the current call. `kind` is the anomaly name, `item` gives the finding its key, and `rule` has the
+    /// details. Only the first violation of each kind per operation is kept.
     pub(super) fn violation(
         &mut self,
         kind: &'static str,
@@ -75,7 +76,7 @@ impl<'c> Inspection<'c> {
 }
 
 /// Applies `rules` to the recorded calls of these operations, and returns the violations as findings. Calls that are unreadable
-/// or truncated make the result undecided.
+/// or truncated make the result undecided. Harmless deviations are dropped, and the number of operations becomes a stat.
 pub(super) fn apply<'o, 'h: 'o>(
     operations: impl Iterator<Item = &'o Operation<'h>>,
     mut rules: impl FnMut(&Operation<'h>, &mut Inspection<'_>),

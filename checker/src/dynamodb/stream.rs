@@ -37,7 +37,7 @@ pub use record::{Change, StreamRecord};
 
 pub(crate) struct Stream;
 
-/// A history of the model `stream`.
+/// A history of the model `stream`, parsed into each item's writes and all records in order of delivery.
 struct Log<'h> {
     items: BTreeMap<Key, Writes<'h>>,
     deliveries: Vec<(Key, Delivery<'h>)>,
@@ -77,7 +77,8 @@ impl<'h> Log<'h> {
         }
     }
 
-    /// Adds the records of a poll, including those that a failed poll received before its failure. Fails if they are malformed.
+    /// Adds the records of a poll, including those that a failed poll received before its failure, and remembers the poll if it
+    /// was sent at a deadline. Fails if the records are malformed.
     fn add_poll(&mut self, poll: &Operation<'h>) -> Result<(), String> {
         self.final_polls.extend((!poll.is_eventual() || deadline::is_unbounded(poll)).then_some(poll));
         let Some(records) = poll.result().filter(|records| !records.is_null()) else { return Ok(()) };
@@ -91,23 +92,24 @@ impl<'h> Log<'h> {
         Ok(())
     }
 
-    /// The last successful poll that had to drain the stream.
+    /// The last successful poll at a bounded deadline, which had to return all remaining records.
     fn last_poll(&self) -> Option<&Operation<'h>> {
         self.final_polls.iter().rfind(|poll| poll.outcome() == Outcome::Ok && !poll.is_eventual())
     }
 
-    /// Each item's writes and records.
+    /// Each item's writes, with its records in order of delivery.
     fn by_item(&self) -> Vec<(&Writes<'h>, Vec<&Delivery<'h>>)> {
         let mut records: FxHashMap<&Key, Vec<_>> = FxHashMap::default();
         self.deliveries.iter().for_each(|(key, delivery)| records.entry(key).or_default().push(delivery));
         self.items.iter().map(|(key, writes)| (writes, records.remove(key).unwrap_or_default())).collect()
     }
 
-    /// Sequence numbers increase within a shard, and event ids are unique.
+    /// Reports `wrong-stream-metadata` for a sequence number that is malformed or does not increase within its shard, and for
+    /// an event id that two different changes share.
     ///
     /// A record that is repeated or out of order disturbs the sequence numbers too, and that is one defect. So the `misplaced`
-    /// records are left out. A stream that reorders records may also have swapped those of different items, so then only the
-    /// numbers of each item have to increase.
+    /// records, given by key and position among that key's records, are not compared by number. If `findings` already has a
+    /// reordered record, those of different items may be swapped too, so then only the numbers of each item have to increase.
     fn check_metadata(&self, misplaced: &BTreeSet<(&Key, usize)>, findings: &mut Findings) {
         let (mut ids, mut last) = (FxHashMap::default(), FxHashMap::default());
         let reorders = findings.has(REORDERED_STREAM_RECORD);

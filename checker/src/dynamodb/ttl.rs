@@ -18,7 +18,7 @@ pub(super) struct Ttl;
 /// What a write does to the expiry time.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Expiry {
-    /// It sets the expiry time to this second, or removes it.
+    /// The write sets the expiry time to this Unix time in seconds, or removes it (`None`).
     Set(Option<i64>),
     Unchanged,
 }

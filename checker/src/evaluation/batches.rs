@@ -51,10 +51,10 @@ use crate::model::descriptor_of;
 use crate::transactions::composition;
 use crate::verdict::{Budget, Check, Report, Validity};
 
-/// Some whole groups of keys of a history.
+/// A part of a history that is checked at once: some whole groups of keys. No operation spans two groups.
 #[derive(Debug, Clone)]
 pub struct Batch {
-    /// The hashes that name its groups.
+    /// The range of the hashes that identify its groups.
     pub hashes: RangeInclusive<u32>,
     /// The footprint of its events.
     pub bytes: u64,
@@ -71,9 +71,9 @@ pub struct Extent {
     pub bytes: u64,
     /// Whether the stored history is only a prefix, because the rest could not be read.
     pub is_cut: bool,
-    /// The size of a batch.
+    /// The intended footprint of a batch.
     pub batch_bytes: u64,
-    /// The most that fits in memory.
+    /// The largest footprint that fits in memory.
     pub room_bytes: u64,
 }
 
@@ -98,16 +98,16 @@ pub trait Storage {
     fn scan(&self, visit: &mut dyn FnMut(&History<'_>)) -> Result<(), String>;
 }
 
-/// Follows the evaluation of a long history.
+/// Callbacks through which a caller limits the evaluation of a stored history, and receives its results.
 pub trait Observer: Send {
-    /// The budget of the next check, or `None` to stop.
+    /// The budget for the next check, given the default `usual`, or `None` to stop the evaluation.
     fn allow(&mut self, usual: Budget) -> Option<Budget>;
 
     /// Receives the results so far, each time they change.
     fn advanced(&mut self, standing: Standing);
 }
 
-/// What the checks have found so far.
+/// A snapshot of the evaluation of a stored history: the results so far, and how far each unfinished check has got.
 #[derive(Debug, Clone)]
 pub struct Standing {
     evaluation: Evaluation,
@@ -145,7 +145,8 @@ impl Standing {
         format!("{checked} of {} operations were checked", self.extent.operations)
     }
 
-    /// The evaluation so far. Unfinished checks cannot pass, and give `why` as the reason.
+    /// The evaluation so far. Each unfinished check becomes unknown unless it is invalid, and gives as the reason how far it got
+    /// and `why` it stopped.
     #[must_use]
     pub fn conclude(mut self, why: &str) -> Evaluation {
         for (&check, &checked) in &self.unfinished {
@@ -160,7 +161,8 @@ impl Standing {
     }
 }
 
-/// Runs a plan that was made for the history's [`Sample`]. The last [`Standing`] that the observer gets is the result.
+/// Runs the checks of `plan` on the history in `storage`, in batches where possible. `sample` is the small excerpt of the history
+/// ([`Sample`]) for which the plan was made. The last [`Standing`] that `observer` gets is the result.
 ///
 /// # Errors
 /// If the storage fails, or the observer stops it.
@@ -227,7 +229,8 @@ pub fn evaluate_stored(
     }
 }
 
-/// Whether events with this footprint fit in memory even if the estimate is far too low.
+/// Whether events with the footprint `bytes` fit in memory even if the estimate is far too low: they take at most one batch or
+/// a quarter of the room.
 fn fits_easily(bytes: u64, extent: Extent) -> bool {
     bytes <= extent.batch_bytes.max(extent.room_bytes / 4)
 }
@@ -277,8 +280,8 @@ impl Run<'_, '_> {
         Ok(())
     }
 
-    /// Checks the whole history, as far as it fits. For `check`, which batches alone cannot pass, the new result
-    /// replaces that of the batches.
+    /// Runs the `selected` checks on the whole history, as far as it fits. For `check`, which batches alone cannot pass, the new
+    /// result replaces that of the batches. Leaves a remark if that check could not see everything.
     fn check_across_groups(&mut self, check: &'static str, selected: Selection<'_>) -> Result<(), String> {
         // Publish the reason for the missing verdict first, because the check may run out of memory.
         let why = Note::remark(format!(
@@ -317,7 +320,7 @@ impl Run<'_, '_> {
     }
 }
 
-/// The results so far.
+/// Each check's results so far, and the observer to which they are published.
 struct Ledger<'a, 'h> {
     /// Everything but the checks' reports.
     start: Standing,
@@ -361,7 +364,7 @@ impl Ledger<'_, '_> {
     }
 }
 
-/// Enters the results for one batch or prefix into the ledger.
+/// The `Progress` receiver that enters the checks' results for one batch or prefix into the ledger.
 struct Relay<'r, 'a, 'h, 'e> {
     plan: &'r Plan,
     ledger: &'r mut Ledger<'a, 'h>,
@@ -370,8 +373,9 @@ struct Relay<'r, 'a, 'h, 'e> {
 }
 
 impl Relay<'_, '_, '_, '_> {
-    /// Records a check's outcome on the current events. `operations` is the number that the check has seen, or `None`
-    /// while it is still running.
+    /// Records and publishes a check's outcome on the current events, unless an earlier one with violations says more. An outcome
+    /// on a prefix is first reduced to what a prefix can prove, or discarded. `operations` is the number that the check has seen,
+    /// or `None` while it is still running.
     fn enter(&mut self, check: &'static str, mut outcome: Finished, operations: Option<u64>) {
         if self.plan.is_of_prefix && !prefix::qualify(self.plan, check, &mut outcome) {
             let text = format!(

@@ -42,7 +42,8 @@ pub(super) fn complete_all(report: &mut Report, setting: Setting<'_, '_>) {
     note_unlisted(&mut report.findings, unlisted);
 }
 
-/// Records the wrong responses of the unlisted findings in the first listed finding of the same name.
+/// Records the indexes of the unlisted findings' wrong responses in the first listed finding of the same name, together with
+/// those that listed findings already hold. They are sorted, and only the first `KEPT` remain.
 pub(super) fn note_unlisted(listed: &mut [Finding], unlisted: Vec<Finding>) {
     let mut responses: BTreeMap<String, Vec<u64>> = BTreeMap::new();
     for mut finding in unlisted {
@@ -89,8 +90,9 @@ fn complete_listed(findings: &mut [Finding], setting: Setting<'_, '_>) {
     }
 }
 
-/// The details of an anomaly. Starts from those stored in `finding`, and derives the missing ones from the history, as
-/// findings of earlier releases require.
+/// The data for the diagram of an anomaly that `check` found: the wrong response, the operation that it contradicts, the
+/// expected result and a comparison of replicas. Starts from what is stored in `finding`, if given, and derives the rest from the
+/// history in `setting`.
 ///
 /// Unless `is_in_full`, only the wrong response and the operation that it contradicts are derived.
 #[must_use]

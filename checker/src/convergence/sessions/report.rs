@@ -31,7 +31,7 @@ pub(super) struct Violations<'b, 'h> {
     index: &'b VersionIndex<'h>,
     /// Indexed by kind of operation, then by guarantee.
     rates: Vec<[Rate; 4]>,
-    /// By the operation that was missed.
+    /// The violations, grouped by guarantee and by the operation that was missed.
     tally: Tally<(Guarantee, OpId), Violation>,
     order: SessionOrder<'b, 'h>,
     /// The reads that violate a guarantee only if the store orders writes in real time.
@@ -56,9 +56,10 @@ impl<'b, 'h> Violations<'b, 'h> {
         kind
     }
 
-    /// Counts an operation that was checked against a guarantee, and records its violation if it has one. `kind` comes from
-    /// the method of that name. `missing` is what the operation lacks, with the sighting that requires it if it belongs to
-    /// another session. If the order of writes does not confirm `missing`, the operation is only counted as unproved.
+    /// Counts an operation that was checked against a guarantee, and records its violation if it has one. `kind` is the
+    /// index of the operation's kind, from the method of that name. `missing` is what the operation lacks, with the sighting
+    /// that requires it if it belongs to another session. If `missing` is a violation only for a store that orders writes in
+    /// real time, the operation is counted as checked and as unproved, but not as a violation.
     pub(super) fn judged(
         &mut self,
         guarantee: Guarantee,

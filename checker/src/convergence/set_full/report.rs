@@ -24,7 +24,7 @@ use crate::verdict::interim::Interim;
 use crate::verdict::stats::Stat;
 use crate::verdict::summands::Counted;
 
-/// An element that a read should not have had, or not twice.
+/// An element that a read had twice, or had although it cannot have been added.
 #[derive(Clone, Copy)]
 pub(super) struct WrongElement<'h> {
     pub(super) value: &'h Value,
@@ -62,7 +62,7 @@ struct Totals {
 pub(super) struct Audit {
     pub(super) findings: Findings,
     totals: Totals,
-    /// The last read that was reported as diverged.
+    /// The event index of the last read that was reported as diverged.
     diverged: Option<u64>,
 }
 
@@ -71,7 +71,7 @@ impl Audit {
         Self { findings: Findings::new(), totals: Totals::default(), diverged: None }
     }
 
-    /// Reports the elements that reads of one set should not have had, or not twice.
+    /// Reports the unexpected and the duplicate elements that were found in reads of `object`, and drains them from it.
     pub(super) fn reads(&mut self, object: &mut Object<'_>) {
         let key = object.key;
         let take = |tally: &mut Tally<_, _>| std::mem::take(tally).into_proofs();
@@ -95,8 +95,9 @@ impl Audit {
         }
     }
 
-    /// Checks the elements of one set. Acknowledged elements that no replica finally holds, but that ordinary reads do
-    /// not prove lost, are pushed to `missing`. The caller must pass them to the method of that name.
+    /// Counts the outcomes of one set's elements, and reports those that are lost, diverged, undecided or, if `linearizable`,
+    /// stale. Removed elements are only counted. Acknowledged elements that no replica finally holds, but that ordinary reads
+    /// do not prove lost, are pushed to `missing`. The caller must pass them to the method of that name.
     pub(super) fn object<'h>(
         &mut self,
         object: &Object<'h>,
@@ -157,8 +158,8 @@ impl Audit {
         }
     }
 
-    /// Reports an element that the read `absent` lacks. `holder` is a final read that has the element. If there is one,
-    /// and `absent` is final too, the finding is a divergence instead of a loss.
+    /// Reports as lost an element that the read `absent` lacks. `holder` is a final read that has the element. If there is one,
+    /// and `absent` is final too, the finding is a divergence instead, reported once per read.
     fn lost(&mut self, object: &Object<'_>, element: &Element<'_>, absent: ReadId, holder: Option<ReadId>) {
         let operation = |read: ReadId| object.reads[read].operation;
         let (add, read, seen) = (cited_add(element), operation(absent), element.last_present.map(operation));
@@ -201,7 +202,8 @@ impl Audit {
     }
 
     /// Reports the `missing` elements that are certainly lost: the last round of `replica-read`s is final, the element was
-    /// acknowledged before it, and every read in it queried the element.
+    /// acknowledged before it, and every read in it queried the element. Any other one is reported as undecided if
+    /// an ordinary read lacked it without proving a loss.
     pub(super) fn missing(&mut self, history: &History<'_>, missing: Vec<Missing<'_>>) {
         if missing.is_empty() {
             return;
@@ -270,7 +272,7 @@ impl Audit {
     }
 }
 
-/// The last add of an element, unless that failed and another was acknowledged.
+/// The `add` that a finding cites: the element's last one or, if that failed, the first to be acknowledged, if any.
 fn cited_add<'h>(element: &Element<'h>) -> &'h Operation<'h> {
     let acknowledged = element.acknowledged.filter(|_| element.add.outcome() == Outcome::Fail);
     acknowledged.map_or(element.add, |(_, add)| add)

@@ -20,7 +20,7 @@ pub(super) struct Distribution {
 
 impl Distribution {
     /// Adds a read that is `versions` versions and `time_ns` behind. `since` is the time in nanoseconds since its key's last
-    /// acknowledged write, and whether the read lacks that write.
+    /// acknowledged write, and whether the read lacks that write. It is `None` if there is no such write.
     pub(super) fn push(&mut self, versions: u64, time_ns: u64, since: Option<(u64, bool)>) {
         self.reads += 1;
         if versions > 0 {
@@ -59,7 +59,7 @@ impl Distribution {
     }
 }
 
-/// The bucket of an age: the first with an upper bound above it, in microseconds 1, 2, 4, ….
+/// The index of the histogram bucket for a time since a write: the least i with `age_ns` below 2ⁱ microseconds, or the last.
 fn bucket(age_ns: u64) -> usize {
     let age_us = age_ns / 1_000;
     let bits = u64::BITS - age_us.leading_zeros();

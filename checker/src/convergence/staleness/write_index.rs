@@ -12,7 +12,7 @@ use crate::collections::ids::{Id, IdVec, ids};
 use crate::history::version_index::{LifeId, OpId, Order, VersionIndex};
 
 ids! {
-    /// The number of a column: first one for each actor, then one for each key.
+    /// The index of a `Column`, the writes of one sequence of versions. There is one for each actor, then one for each key.
     pub(super) ColumnId;
     /// The index of a write in its column's order of completion.
     Arrival;
@@ -29,7 +29,7 @@ pub(super) struct Column {
     pushed: IdVec<Arrival, (u64, OpId)>,
 }
 
-/// A write's column and its position in it, or `None` if its response has no version.
+/// A write's column (its actor's or its key's sequence of versions) and its position in it. `None` if it has no version.
 pub(super) fn of(index: &VersionIndex<'_>, write: OpId) -> Option<(ColumnId, u64)> {
     if index.order(write) == Order::Clock {
         return index.own_dot(write).map(|dot| (ColumnId::new(dot.actor.index()), dot.counter));
@@ -38,8 +38,8 @@ pub(super) fn of(index: &VersionIndex<'_>, write: OpId) -> Option<(ColumnId, u64
     (needs > 0).then(|| (ColumnId::new(index.actors().len() + index.entry_at(write).key.index()), needs))
 }
 
-/// Creates empty columns for all acknowledged writes. Calls `owns` once for each column that has writes, with the
-/// incarnation that the column belongs to.
+/// Creates a column for each actor and each key, sized for its acknowledged writes but with none inserted. Calls `owns` once
+/// for each column that has such writes, with the incarnation of the first.
 pub(super) fn all(
     index: &VersionIndex<'_>,
     mut owns: impl FnMut(LifeId, ColumnId),

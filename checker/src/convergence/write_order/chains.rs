@@ -46,13 +46,13 @@ struct Search {
 }
 
 impl Search {
-    /// A fresh search for each scope. Chains on one key are short, so they get a budget of their own.
+    /// The searches to try in turn, each with a full budget of visits: one within a key, then one across all keys.
     fn in_turn() -> impl Iterator<Item = Self> {
         [Scope::OneKey, Scope::AllKeys].into_iter().map(|scope| Self { scope, visits_left: VISITS_MAX })
     }
 }
 
-/// The order of writes in one history. Its indexes are built on first use.
+/// Searches one history for chains that order its writes. Its indexes are built on first use.
 pub(in crate::convergence) struct SessionOrder<'b, 'h> {
     index: &'b VersionIndex<'h>,
     shown: &'b ObservedWrites<'h>,
@@ -72,14 +72,16 @@ impl<'b, 'h> SessionOrder<'b, 'h> {
         Self { index, shown, rules, previous: Default::default(), deletes: OnceCell::new() }
     }
 
-    /// Whether `response` certainly lacks what `earlier` wrote or read. The caller must have found that the version
-    /// index, which may rely on real time alone, says so.
+    /// Whether `response` certainly lacks what `earlier` wrote or read, given that the caller found it to be older by version or
+    /// by real time. If only real time says so, and the store does not guarantee that order, `response` must show the initial
+    /// state, or a chain must prove it.
     pub(in crate::convergence) fn confirms(&self, response: OpId, earlier: OpId) -> bool {
         self.first_lacked(response, &[earlier]).is_some()
     }
 
-    /// Like `confirms`, but returns the operation that `response` certainly lacks. That is `earlier`, or else a
-    /// previous operation of the same session, key and type (read or write). `None` if nothing is confirmed.
+    /// The operation whose written or read value `response` certainly lacks, given that the caller found `response` to be older
+    /// than `earlier` by version or by real time. That is `earlier`, or else a previous operation of the same session, key and
+    /// type (read or write). `None` if a chain is needed, because the store need not follow real time, and none is found.
     pub(in crate::convergence) fn lacked(&self, response: OpId, earlier: OpId) -> Option<OpId> {
         if !is_unordered(self.index, self.rules, response) {
             return Some(earlier);
@@ -91,7 +93,8 @@ impl<'b, 'h> SessionOrder<'b, 'h> {
         self.first_lacked(response, &candidates)
     }
 
-    /// Whether a chain proves that `write` follows the write whose value `read` returned.
+    /// Whether a chain proves that `write` follows the write whose value `read` returned. If `read` found a register absent,
+    /// `write` must follow every delete that was invoked before `read` completed.
     pub(in crate::convergence) fn supersedes(&self, write: OpId, read: OpId) -> bool {
         Search::in_turn().any(|mut search| self.follows_shown(write, read, &mut search))
     }
@@ -101,7 +104,8 @@ impl<'b, 'h> SessionOrder<'b, 'h> {
         Search::in_turn().any(|mut search| self.has_chain(old, new, &mut search))
     }
 
-    /// Whether the client of a remove had earlier read the set with that element in it.
+    /// Whether the client of a remove had earlier read the set with the removed element in it. Looks back at most `VISITS_MAX`
+    /// operations of its session on that key.
     pub(in crate::convergence) fn has_read_element(&self, remove: OpId) -> bool {
         let previous = self.previous(Scope::OneKey);
         let element = self.index.operation(remove).argument();
@@ -142,13 +146,13 @@ impl<'b, 'h> SessionOrder<'b, 'h> {
             && begun.iter().rev().all(|&delete| self.has_chain(delete, write, search))
     }
 
-    /// The operation if it is a write, or the write whose value it read.
+    /// The operation itself if it is a write, and otherwise the write whose value it read. `None` if that is unknown.
     pub(in crate::convergence) fn write_shown_by(&self, op_id: OpId) -> Option<OpId> {
         let is_write = self.index.entry_at(op_id).act.writes();
         if is_write { Some(op_id) } else { self.shown.write_of(self.index, op_id) }
     }
 
-    /// Whether a chain of sessions and reads leads from one write to another.
+    /// Whether a chain leads from the write `old` to the write `new`. Uses up visits of `search`, and is false if they run out.
     fn has_chain(&self, old: OpId, new: OpId, search: &mut Search) -> bool {
         let previous = self.previous(search.scope);
         let old_call = self.index.entry_at(old).call;

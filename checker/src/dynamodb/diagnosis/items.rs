@@ -1,8 +1,8 @@
 //! Diagnoses findings about single items: finds the cause that DynamoDB's API calls reveal, so that the finding can be named
-//! after it. The parameter `case` is the finding with its operations.
+//! after it. The parameter `case` is the finding with its operations. Its *proof* is the operations that show the violation.
 //!
-//! Each function that `diagnose` lists tests for one cause, and the first that fits wins. An "old image" is the
-//! previous state of the item, as a write returns it.
+//! Each function that `diagnose` lists tests for one cause, which its comment states, and returns `None` unless the finding has
+//! that cause. The first that fits wins. An "old image" is the previous state of the item, as a write returns it.
 
 use serde_json::Value;
 
@@ -32,7 +32,7 @@ pub(super) fn diagnose(case: &FindingToDiagnose<'_, '_>) -> Diagnosis {
     causes.into_iter().find_map(|cause| cause(case))
 }
 
-/// The value that a read or an old image shows.
+/// The result of a successful read, or the old image that any other operation returned. Null means that the item was absent.
 fn seen<'h>(operation: &Operation<'h>) -> Option<&'h Value> {
     let is_read = operation.f() == "read" && operation.outcome() == Outcome::Ok;
     if is_read { operation.result() } else { operation.observed() }
@@ -54,7 +54,8 @@ fn new_image(case: &FindingToDiagnose<'_, '_>) -> Diagnosis {
     })
 }
 
-/// A read of a torn item, whose attributes disagree, or a paged read that returned an item more than once.
+/// Explains a register's `phantom-value` as a read of a torn item, whose attributes disagree, or as a Query or Scan that
+/// returned an item more than once.
 fn malformed_read(case: &FindingToDiagnose<'_, '_>) -> Diagnosis {
     let is_register = case.is(PHANTOM_VALUE) && case.related.iter().any(|op| op.f() == "write");
     // A finding covers every response with its value, and only pages can repeat an item.
@@ -83,7 +84,7 @@ fn rejection(write: &Operation<'_>) -> Option<Rejection> {
     }
 }
 
-/// A write that took effect although it was throttled, cancelled or reported as unprocessed.
+/// Explains an `aborted-read` as a write that took effect although it was throttled, cancelled or reported as unprocessed.
 fn failed_write(case: &FindingToDiagnose<'_, '_>) -> Diagnosis {
     if !case.is(ABORTED_READ) {
         return None;
@@ -151,7 +152,8 @@ fn lost_batch_write(case: &FindingToDiagnose<'_, '_>) -> Diagnosis {
     })
 }
 
-/// A write that a later old image misses, and that no response shows. The write may be lost, and the old image correct.
+/// Explains a `stale-image` as a write whose value no response shows, and whose old image a later write returned again. The
+/// first write may be lost, and the later old image correct.
 fn unapplied_write(case: &FindingToDiagnose<'_, '_>) -> Diagnosis {
     let writes = case.proof.iter().copied().filter(|op| case.is(STALE_IMAGE) && op.outcome() == Outcome::Ok);
     writes.clone().find_map(|write| {
@@ -169,7 +171,7 @@ fn unapplied_write(case: &FindingToDiagnose<'_, '_>) -> Diagnosis {
     })
 }
 
-/// An account that the pages of a Query lack, while the next transactional read has it.
+/// Explains a `nil-balance` as a bank account that a Query or Scan left out, although the next read of another kind has it.
 fn omitted_account(case: &FindingToDiagnose<'_, '_>) -> Diagnosis {
     let read = case.proof.first().filter(|read| case.is(NIL_BALANCE) && is_paged(read))?;
     let all =
@@ -179,7 +181,7 @@ fn omitted_account(case: &FindingToDiagnose<'_, '_>) -> Diagnosis {
     Some(DiagnosisFacts::SkippedAccount { read: (*read).into(), account: account.clone() })
 }
 
-/// A Query, Scan or BatchGetItem that left out an item which exists.
+/// A Query, Scan or BatchGetItem that left out an item which exists. `None` if a single-item response confirms the absence.
 fn omitted(case: &FindingToDiagnose<'_, '_>) -> Diagnosis {
     let read = case.proof.iter().rfind(|op| is_bulk(op) && saw_absence(op))?;
     // The write that created the item was right to find it absent.
@@ -199,7 +201,7 @@ fn omitted(case: &FindingToDiagnose<'_, '_>) -> Diagnosis {
     Some(omission(read, case.key()))
 }
 
-/// An item with an expiry time that was wrongly absent, and was not seen again.
+/// An item that TTL deleted too early: it had an expiry time, a response of the proof found it absent, and it was not seen again.
 fn early_expiry(case: &FindingToDiagnose<'_, '_>) -> Diagnosis {
     let read = case.proof.iter().rfind(|op| saw_absence(op))?;
     case.proof.iter().find_map(|op| Expiry::of(op)).or_else(|| Expiry::of(case.related.first()?))?;
@@ -234,7 +236,7 @@ fn lost_increment(case: &FindingToDiagnose<'_, '_>) -> Diagnosis {
     is_loss.then_some(DiagnosisFacts::LostIncrement { shortfall })
 }
 
-/// The amount that an UpdateItem adds.
+/// The amount of an `add` operation that was sent as an UpdateItem. `None` for any other operation.
 fn increment(operation: &Operation<'_>) -> Option<i64> {
     operation.argument().as_i64().filter(|_| operation.f() == "add" && operation.api() == Some("UpdateItem"))
 }
@@ -243,8 +245,8 @@ fn sum_of_increments(case: &FindingToDiagnose<'_, '_>, counts: impl Fn(&Operatio
     case.related.iter().filter(|add| counts(add)).filter_map(increment).fold(0, i64::saturating_add)
 }
 
-/// The counter's last strongly consistent value, if it is below the sum of the increments acknowledged before it. None
-/// also if an increment is not positive, because the sum is then no lower bound.
+/// The counter's last strongly consistent read, with its value and the sum of the increments acknowledged before it. `None`
+/// unless the value is below that sum. `None` also if an increment is not positive, because the sum is then no lower bound.
 fn final_shortfall(case: &FindingToDiagnose<'_, '_>) -> Option<Shortfall> {
     if case.related.iter().filter_map(increment).any(|amount| amount <= 0) {
         return None;
@@ -256,7 +258,7 @@ fn final_shortfall(case: &FindingToDiagnose<'_, '_>) -> Option<Shortfall> {
     (observed < expected).then(|| Shortfall { read: read.into(), expected, observed })
 }
 
-/// Whether a response exceeds all increments that it can include. No loss explains that.
+/// Whether the counter value in `read` exceeds the sum of all increments that did not fail and began before it completed.
 fn is_too_high(case: &FindingToDiagnose<'_, '_>, read: &Operation<'_>) -> bool {
     let Some(observed) = seen(read).and_then(Value::as_i64) else { return false };
     observed > sum_of_increments(case, |add| add.outcome() != Outcome::Fail && Some(add.call) < read.ret)

@@ -2,7 +2,11 @@
 //! after it.
 //!
 //! The parameter `case` is the finding with its operations. A finding's *proof* is the operations that show the violation. A
-//! *step* is one read or write of a transaction. A read *misses* a write if it returns an older state.
+//! *step* is one read or write of a transaction. A read *misses* a write if it returns an older state. A *ring* is
+//! a list of which reads record only the length and the last elements.
+//!
+//! Each function that `diagnose` lists tests for one cause, which its comment states, and returns `None` unless the finding has
+//! that cause. The first that fits wins.
 
 use serde_json::Value;
 
@@ -41,7 +45,8 @@ fn write_of<'h>(transaction: &Operation<'h>, key: &Value) -> Option<&'h Value> {
     steps(transaction).iter().rfind(|step| step[0] != "r" && step[1] == *key).map(|step| &step[2])
 }
 
-/// A wrong response about one item, which this model records as a transaction of its own.
+/// A wrong response about one item, recorded as a transaction of its own: a PutItem that returned its new value as the old one,
+/// a Query, Scan or BatchGetItem that left the item out, or a Query or Scan that repeated it.
 fn single_item(case: &FindingToDiagnose<'_, '_>) -> Diagnosis {
     case.proof.iter().copied().filter(|op| op.outcome() == Outcome::Ok).find_map(|op| match steps(op) {
         [read, write] if op.api() == Some("PutItem") && read[2] == write[2] => {
@@ -108,7 +113,8 @@ fn used_token(case: &FindingToDiagnose<'_, '_>) -> Diagnosis {
     Some(DiagnosisFacts::TokenReused { write: (*write).into() })
 }
 
-/// An acknowledged write that a later transaction of the proof missed, and that no other transaction ever read.
+/// An acknowledged write that a later transaction of the proof missed, and that no other transaction ever read. `None` for a
+/// `lost-write` of the whole transaction, which needs no further explanation.
 fn unapplied_write(case: &FindingToDiagnose<'_, '_>) -> Diagnosis {
     let committed = || case.proof.iter().copied().filter(|op| op.outcome() == Outcome::Ok);
     committed().find_map(|write| {

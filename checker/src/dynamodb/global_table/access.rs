@@ -16,8 +16,8 @@ use serde_json::Value;
 use crate::finding::facts::copies::Regional;
 use crate::history::{Operation, Outcome};
 
-/// The function of a strongly consistent read after the last write of its key. It is marked eventual while the regions
-/// still have time to converge.
+/// The operation name (`f`) of a strongly consistent read after the last write of its key. It is marked eventual while the
+/// regions still have time to converge.
 pub const FINAL_READ: &str = "final-read";
 
 /// The region of an operation on a global table: its `region`, or else its `via`.
@@ -43,8 +43,8 @@ pub(super) struct Access<'h> {
 }
 
 impl<'h> Access<'h> {
-    /// The writes and successful reads among the operations, in order of invocation. None if an operation is malformed,
-    /// or a value is written twice.
+    /// The writes and successful reads among the operations, in order of invocation. Failed writes are included. `None`
+    /// if a value is written twice, or an operation has no region, has another function or is an eventually consistent `read`.
     pub(super) fn all(operations: &[Operation<'h>]) -> Option<Vec<Self>> {
         let (mut all, mut values) = (Vec::new(), BTreeSet::new());
         for &operation in operations {

@@ -13,8 +13,9 @@ use crate::finding::wording::{clipped, listed, shown};
 use crate::history::Key;
 use crate::verdict::collector::Findings;
 
-/// Compares the last final read of each region. Returns true if every region has one, and all agree. Otherwise adds a divergence
-/// or an undecided result to `findings`.
+/// Compares the last final read of each region. Returns true if every region has one, and all agree. Otherwise adds to
+/// `findings` a violation if reads under a bound on lag differ and no late indeterminate write explains that, or else an
+/// undecided result.
 pub(super) fn check(
     key: &Key,
     accesses: &[Access<'_>],
@@ -57,6 +58,7 @@ pub(super) fn check(
 }
 
 /// Whether a read may show an indeterminate write that took effect only at the deadline, and had no time to replicate.
+/// `deadline` is a position in the history.
 fn may_show_late_write(read: &Access<'_>, deadline: usize, accesses: &[Access<'_>]) -> bool {
     let mut alike = accesses.iter().filter(|access| access.value == read.value);
     let mut earlier_reads = alike.clone().filter(|access| !access.is_write && access.ret < deadline);
@@ -74,7 +76,8 @@ fn differ(reads: &[&Access<'_>]) -> bool {
     reads.iter().any(|read| read.value != reads[0].value)
 }
 
-/// The finding about final reads that differ.
+/// The finding about final `reads` that differ: `replicated-write-lost` if all writes came from one region and another region
+/// shows an older state, and otherwise `regions-diverged`.
 fn divergence(key: &Key, reads: &[&Access<'_>], accesses: &[Access<'_>]) -> Finding {
     let writes: Vec<_> = accesses.iter().filter(|access| access.is_write).collect();
     let sources = writes.iter().filter(|write| reads.iter().any(|read| read.value == write.value));

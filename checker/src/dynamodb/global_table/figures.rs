@@ -25,14 +25,14 @@ use crate::verdict::collector::Findings;
 use crate::verdict::stats::Stat;
 use crate::verdict::summands::Points;
 
-/// The number of losses that are listed with a clock fault, and also without one. All are counted.
+/// The most losses that the stats list individually, applied separately to those with and without a clock fault. All are counted.
 pub(crate) const LOSSES_LISTED: usize = 50;
 
 /// The number of equal periods in which the longest lag is recorded.
 const PERIODS: usize = 60;
 
 /// Bounds on the replication lag of puts. A put's lag lies between the last read that missed it and the first that showed it.
-/// Each entry is the time of a put's acknowledgement, and a bound of its lag.
+/// Each entry is the time of a put's acknowledgement and a bound on its lag, both in nanoseconds.
 #[derive(Default)]
 struct Lag {
     at_least: Vec<(u64, u64)>,
@@ -65,7 +65,8 @@ impl<'h> Figures<'h> {
         Self { skewed, lag: BTreeMap::new(), losses: Default::default(), start_ns, period_ns }
     }
 
-    /// Measures a key without violations.
+    /// Records the replication lag of each acknowledged put of a key, and the key's losses. `accesses` are its writes and
+    /// successful reads, which must show no violation.
     pub(super) fn add(&mut self, key: &Key, accesses: &[Access<'h>]) {
         let regions: BTreeSet<_> = accesses.iter().map(|access| access.region).collect_tree();
         for write in accesses.iter().filter(|access| access.is_acknowledged_write()) {
@@ -138,7 +139,7 @@ impl<'h> Figures<'h> {
     }
 }
 
-/// Names a row of the stat `lag`.
+/// The identifier of a row of the stat `lag`: its regions as the JSON text `[from, to]`.
 pub(crate) fn pair_of_regions(row: &Value) -> String {
     json!([row["from"], row["to"]]).to_string()
 }

@@ -1,7 +1,8 @@
 //! The search of the check `global-table` for an order of one key's writes that explains every region's reads.
 //!
 //! An *access* is a write or a successful read, with its region. A *put* is a write that is not a delete. To *place* an operation
-//! is to append it to the order. `steps` is the search's remaining budget.
+//! is to append it to the order. `steps` is the search's remaining budget. `rest` holds the indexes of the accesses that are not
+//! yet placed.
 //!
 //! If an operation completed before another began in the same region, a later read must return the same write or a newer one,
 //! and a later write must be newer. With a single region this is linearizability.
@@ -105,12 +106,12 @@ impl Search<'_, '_> {
     }
 }
 
-/// Whether an access is a read that may show the write of `value` that began at `since`.
+/// Whether an access is a read that may show the write of `value` that was invoked at position `since` of the history.
 fn shows(access: &Access<'_>, value: &Value, since: usize) -> bool {
     !access.is_write && access.value == value && access.ret > since
 }
 
-/// The first completion in each region.
+/// Each region of the accesses, with the position in the history of its earliest completion.
 fn first_completions<'a, 'h: 'a>(accesses: impl Iterator<Item = &'a Access<'h>>) -> Vec<(&'h str, usize)> {
     let mut firsts: Vec<(&str, usize)> = Vec::new();
     for access in accesses {
@@ -130,8 +131,9 @@ fn has_order(accesses: &[Access<'_>], steps: &mut u64) -> Result<bool, OutOfStep
     Search { accesses, steps }.has_order()
 }
 
-/// The first read that no order explains, and the operations that prove it. None if an order exists. The caller must
-/// include the write of every value that was read.
+/// The first read that no order explains, and the other operations that prove it, reduced as far as `steps` allows. `None` if
+/// an order exists, and an error if `steps` runs out before that is decided. `accesses` must include the write of every
+/// value that was read.
 pub(super) fn contradiction<'h>(
     accesses: &[Access<'h>],
     steps: &mut u64,
@@ -185,7 +187,7 @@ fn first_unexplained_read<'h>(accesses: &[Access<'h>], steps: &mut u64) -> Acces
     *reads[high]
 }
 
-/// The reads that had completed at `end`, and the writes that had begun.
+/// The reads that had completed by position `end` of the history, and the writes that had begun.
 fn prefix<'h>(accesses: &[Access<'h>], end: usize) -> Vec<Access<'h>> {
     accesses
         .iter()

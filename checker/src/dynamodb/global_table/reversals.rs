@@ -1,7 +1,8 @@
 //! Reports *reversals* for the check `global-table`: reads in which a region went back to an older value.
 //!
 //! An *access* is a write or a successful read, with its region. A *put* is a write that is not a delete. A reversal's *proof* is
-//! the operations that rule out its read. A *final read* follows the key's last write.
+//! the operations that rule out its read. A *final read* follows the key's last write. A region *moves on* when it
+//! shows another value than that of the wrong read. The *missed* value is the newer one that the wrong read went back from.
 //!
 //! After each reversal, the wrong read and its repeats are removed and the key is checked again, so one cause gives one
 //! finding.
@@ -46,7 +47,7 @@ pub(super) fn check<'h>(
     }
 }
 
-/// The name of a cause in a global table.
+/// The anomaly name for a cause. A lost write and an undone delete have names specific to global tables.
 fn name(cause: Cause) -> &'static str {
     match cause {
         Cause::LostWrite => REPLICATED_WRITE_LOST,
@@ -89,12 +90,13 @@ impl<'a, 'h> Reversal<'a, 'h> {
         self.all.iter().filter(|other| self.explains(other))
     }
 
-    /// The operations of the proof that wrote or showed another value.
+    /// The operations of the proof that wrote or returned another value than the wrong read, in order of invocation.
     fn newer(&self) -> impl DoubleEndedIterator<Item = &Access<'h>> {
         self.proof.iter().filter(|other| other.value != self.read.value)
     }
 
-    /// The operation whose value the read missed: the last of `newer`, preferably in the read's region.
+    /// The operation whose value the read missed: the proof's last with another value, preferably in the read's region. The
+    /// read itself if there is none.
     fn missed(&self) -> &Access<'h> {
         let in_region = self.newer().rfind(|other| other.region == self.read.region);
         in_region.or_else(|| self.newer().next_back()).unwrap_or(&self.read)
@@ -105,7 +107,8 @@ impl<'a, 'h> Reversal<'a, 'h> {
         self.all.iter().find(|write| write.is_write && !write.is_delete() && write.value == access.value)
     }
 
-    /// The region's first operation that shows or writes another value after the last wrong read began.
+    /// The first operation in the read's region with another value: a read invoked, or a write acknowledged, after the last
+    /// wrong read began.
     fn later(&self) -> Option<&'a Access<'h>> {
         let last = self.wrong_reads().next_back().unwrap_or(&self.read).call;
         self.all
@@ -120,7 +123,8 @@ impl<'a, 'h> Reversal<'a, 'h> {
             })
     }
 
-    /// Whether a later read of the region shows a missed value, which no new delete explains.
+    /// Whether `other` is a later read in the same region that shows a missed value. An absence does not count if a new delete
+    /// explains it.
     fn is_recovery(&self, other: &Access<'_>) -> bool {
         let is_later_read = other.is_read_in(self.read.region) && other.call > self.read.ret;
         if !is_later_read || self.newer().all(|newer| newer.value != other.value) {
@@ -153,7 +157,8 @@ impl<'a, 'h> Reversal<'a, 'h> {
         }
     }
 
-    /// A failed delete that would explain a read of absence.
+    /// A failed delete that would explain the wrong read of absence: it was sent, began before that read completed, and completed
+    /// after the missed operation began.
     fn failed_delete(&self) -> Option<&'a Access<'h>> {
         let mut rewrites = self
             .failed
@@ -162,7 +167,8 @@ impl<'a, 'h> Reversal<'a, 'h> {
         rewrites.find(|write| write.call < self.read.ret && write.operation.ret > Some(self.missed().call))
     }
 
-    /// Whether the old value's write was indeterminate, and had been read before the missed value replaced it.
+    /// Whether the old value's write may have been applied twice: it was indeterminate, and had been read before the missed
+    /// value replaced it.
     fn may_be_resent(&self) -> bool {
         let replaced = self.missed().ret.min(self.read.call);
         self.source(&self.read).is_some_and(|write| !write.is_acknowledged_write())
@@ -180,8 +186,8 @@ impl<'a, 'h> Reversal<'a, 'h> {
         }
     }
 
-    /// How long the missed value stayed invisible. If the region did not recover and a final read shows the old value,
-    /// this is None, because the regions had time to converge before that read.
+    /// How long the missed value stayed invisible. `None` if the region did not recover and a final read, there or in another
+    /// region, shows the old value, because the regions had time to converge before that read.
     fn absence(&self) -> Option<Absence> {
         let missed = &self.missed().operation;
         if self.persistence() == Persistence::Temporary {
@@ -231,7 +237,8 @@ impl<'a, 'h> Reversal<'a, 'h> {
     }
 }
 
-/// Whether an operation ends the period in which a region shows the value of a wrong read.
+/// Whether `later` ends the period in which a region wrongly shows the value of `read`. It must begin after `read`, and be a
+/// read of another value in that region or, if `read` found the item absent, any delete.
 fn moves_on(read: &Access<'_>, later: &Access<'_>) -> bool {
     let is_other_read = later.is_read_in(read.region) && later.value != read.value;
     // Unlike a unique value, absence can recur.

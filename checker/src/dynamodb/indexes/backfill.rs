@@ -10,7 +10,7 @@ use crate::finding::{Note, NoteKind};
 use crate::history::{History, INDEX_STATUS, Operation, Outcome};
 use crate::verdict::features::{Attempts, FeatureSupport, TRIES};
 
-/// The name of the feature.
+/// The name under which reports list the server's support for this feature.
 pub const ADDED_INDEX: &str = "a global index that is added under load";
 
 /// The field that holds the error, in the status of an index that the server will not add.
@@ -19,7 +19,8 @@ pub const REJECTED: &str = "rejected";
 /// The status of an index that the node did not show, and then agreed to add.
 pub const REQUESTED: &str = "requested";
 
-/// Whether the server supports adding a global index under load. Empty if the run ended too early to show that.
+/// A map with one entry, `ADDED_INDEX`, that says whether the server supports adding a global index under load. It is empty
+/// if the run ended too early to show that.
 pub(super) fn support(history: &History<'_>) -> FeatureSupport {
     let requests = requests(history);
     let attempts = attempts(&requests);
@@ -30,7 +31,7 @@ pub(super) fn support(history: &History<'_>) -> FeatureSupport {
     support
 }
 
-/// Why an index that was requested did not become active.
+/// A "not tested" note that says why the requested index did not become active. `None` if it did, or none was requested.
 pub(super) fn note(history: &History<'_>) -> Option<Note> {
     let requests = requests(history);
     let last = requests.last()?;
@@ -48,7 +49,7 @@ fn requests<'a, 'h>(history: &'a History<'h>) -> Vec<&'a Operation<'h>> {
     history.operations().iter().filter(|operation| operation.f() == INDEX_STATUS).collect()
 }
 
-/// Whether there were fewer than `TRIES` requests, and all succeeded.
+/// Whether the run ended too early to judge support: there were fewer than `TRIES` `index-status` requests, and all succeeded.
 fn ended_early(requests: &[&Operation<'_>]) -> bool {
     requests.len() < TRIES && requests.iter().all(|request| request.outcome() == Outcome::Ok)
 }
@@ -58,7 +59,7 @@ fn status<'h>(request: &Operation<'h>) -> Option<&'h Value> {
 }
 
 /// Counts the `index-status` requests as served, rejected or failed. A request is served if the server shows the index, even
-/// during its backfill.
+/// during its backfill. A rejection counts only if no earlier request may have added the index. All others count as failed.
 fn attempts(requests: &[&Operation<'_>]) -> Attempts {
     let mut attempts = Attempts::default();
     // Set once a request may have added the index. After that, a rejection may only mean that the index exists.

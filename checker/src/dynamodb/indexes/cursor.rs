@@ -32,7 +32,7 @@ impl<'h> Skip<'h> {
         (!entries.is_empty()).then_some(Self { read: read.operation, entries })
     }
 
-    /// Whether another read shows that the index had one of the entries.
+    /// Whether `other` read the same index and returned one of the missing entries, with the same value.
     fn is_contradicted_by(&self, other: &IndexRead<'_>) -> bool {
         let shows = |(key, value): &(String, i64)| {
             other

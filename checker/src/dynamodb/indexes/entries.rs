@@ -43,7 +43,7 @@ impl<'h> IndexRead<'h> {
     }
 }
 
-/// What an operation on the table shows of the item.
+/// The state of the item `key` that a read or write of the table shows: its value, and the index key that follows from it.
 fn state(key: &str, operation: &Operation<'_>) -> ItemState {
     let is_read = operation.f() == "read";
     let value = if is_read { operation.result() } else { Some(operation.argument()) }.and_then(Value::as_i64);
@@ -70,7 +70,7 @@ pub(super) fn phantom(
         .then(|| Rule::UnindexedEntry { write: state(key, &version.write) })
 }
 
-/// One item, in a read that must be up to date.
+/// The comparison of one item's versions with its entries in an index read that must be up to date.
 pub(super) struct Comparison<'a, 'h> {
     pub(super) read: &'a IndexRead<'h>,
     pub(super) requirement: Requirement,
@@ -79,7 +79,8 @@ pub(super) struct Comparison<'a, 'h> {
 }
 
 impl Comparison<'_, '_> {
-    /// The rules that the read breaks if its entries for the item have these values.
+    /// The rules that the read breaks if its entries for the item have these `values`: the entry is missing, vanished, stale,
+    /// orphaned or doubled. Values that nobody wrote are ignored here.
     pub(super) fn discrepancies(&self, values: &[&Value]) -> Vec<Rule> {
         if values.is_empty() {
             return self.missing().into_iter().collect();

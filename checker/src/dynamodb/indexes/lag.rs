@@ -8,7 +8,8 @@ use crate::sensitivity::{Sensitivity, SensitivityPlan};
 use crate::verdict::interim::Interim;
 use crate::verdict::{Budget, Check, Report, judge_by_examining};
 
-/// A check of registers that also sees each entry of a global index as a read of its item.
+/// Wraps a check of registers, so that it also sees each entry that an eventually consistent index read returned as a read of
+/// that item. Findings cite the original operations.
 #[derive(Debug)]
 pub struct WithIndexEntries<C>(pub C);
 
@@ -47,7 +48,8 @@ impl<C: Check> Check for WithIndexEntries<C> {
     }
 }
 
-/// The projected events, and for each the index of its original operation. None if no index was read.
+/// The history's events without the operations on indexes, and with one register read for each entry of a successful eventual
+/// index read. The second list has, for each event, the index of its original operation. `None` if no index was read.
 fn project(history: &History<'_>) -> Option<(Vec<Event>, Vec<u64>)> {
     let operations = history.operations();
     operations.iter().find(|operation| operation.f() == INDEX_READ)?;

@@ -11,8 +11,8 @@ use crate::finding::facts::dynamodb::index::IndexRule;
 use crate::finding::wording::seconds;
 use crate::history::{History, INDEX_READ, Operation};
 
-/// Describes the oldest write that the index has not applied. None unless the index shows a write that began after that
-/// write completed.
+/// A message that the oldest write which the index has not applied is probably lost. `None` unless `read` shows a write that
+/// began after that write completed. `differences` are the wrong entries of `read` by key, and `versions` finds a key's writes.
 pub(super) fn describe<'a, 'h: 'a>(
     history: &History<'h>,
     versions: impl Fn(&str) -> Option<&'a Versions<'h>>,
@@ -47,8 +47,8 @@ pub(super) fn describe<'a, 'h: 'a>(
     })
 }
 
-/// How long the run waited before this read, rounded down. The wait begins with the first read of an index after the last
-/// operation on the table.
+/// How long the run waited before this read, rounded down and written as a value for `--max-lag`, such as `300ms` or `5s`. The
+/// wait begins with the first read of an index after the last operation on the table.
 fn waited(history: &History<'_>, read: &Operation<'_>) -> String {
     let before = history.operations().iter().rev().skip_while(|other| other.call > read.call);
     let first = before.take_while(|other| other.f() == INDEX_READ).last().unwrap_or(read);

@@ -132,7 +132,8 @@ impl<'h> Versions<'h> {
             .collect()
     }
 
-    /// Works out when each version, and the initial absence, became obsolete.
+    /// Records when each version, and the initial absence, became obsolete. `sightings` are the item's successful writes and
+    /// strong reads, in order of invocation.
     fn order(&mut self, sightings: &[Sighting<'h>]) {
         // Find the time by which each version was certainly applied. A version that a write returns as its old image is
         // superseded by that write.
@@ -188,7 +189,8 @@ impl<'h> Versions<'h> {
         self.created[requirement as usize] > read.call
     }
 
-    /// The versions that `read` may show, newest first.
+    /// The versions that `read` may show: those invoked before it completed, and not obsolete when it began. The last invoked
+    /// comes first.
     pub(super) fn visible(
         &self,
         read: &Operation<'_>,

@@ -12,12 +12,13 @@ use crate::dynamodb::item::{Item, Layout, integer, shorten, typed};
 use crate::dynamodb::rule::Inspection;
 use crate::finding::facts::dynamodb::response::ResponseRule as Rule;
 
-/// The key or item that a request, or a part of one, is about.
+/// The `Key` of a request, or of one action of a batch or transaction, or else its `Item`.
 pub(super) fn target(request: &Value) -> Item<'_> {
     Item(request.get("Key").unwrap_or(&request["Item"]))
 }
 
-/// Checks an item that was requested by its key. `returned` is null if there was none.
+/// Checks that the item `returned` has the key that `request` names (`wrong-key`), and checks its attributes. Does nothing if
+/// `returned` is null.
 pub(super) fn inspect_requested(inspection: &mut Inspection<'_>, request: &Value, returned: &Value) {
     let (wanted, item) = (target(request), Item(returned));
     if returned.is_null() {
@@ -37,7 +38,8 @@ pub(super) fn inspect_requested(inspection: &mut Inspection<'_>, request: &Value
     }
 }
 
-/// Checks the item in a ConditionalCheckFailedException or a cancellation reason.
+/// Checks the `Item` in `error`, a ConditionalCheckFailedException or a cancellation reason: it may be present only if `request`
+/// asked for it, and must have the right key and attributes. A requested item that must exist but is missing is only noted.
 pub(super) fn inspect_failed_condition(inspection: &mut Inspection<'_>, request: &Value, error: &Value) {
     let (is_requested, is_returned) =
         (request["ReturnValuesOnConditionCheckFailure"] == "ALL_OLD", error.get("Item").is_some());
@@ -53,7 +55,8 @@ pub(super) fn inspect_failed_condition(inspection: &mut Inspection<'_>, request:
     inspect_requested(inspection, request, &error["Item"]);
 }
 
-/// Checks any item in a response to `request`.
+/// Checks that an item in a response to `request` has exactly the layout's projected attributes, with their types
+/// (`wrong-attributes`), and that they agree (`torn-item`, or `phantom-index-entry` in an index).
 pub(super) fn inspect(inspection: &mut Inspection<'_>, request: &Value, item: Item<'_>) {
     let (layout, projection) = (inspection.table.layout, request["ProjectionExpression"].as_str());
     let is_projected = |name: &str| projection.is_none_or(|names| names.split(", ").any(|one| one == name));
@@ -76,8 +79,8 @@ pub(super) fn inspect(inspection: &mut Inspection<'_>, request: &Value, item: It
     }
 }
 
-/// Finds the first attribute of a composite item that disagrees with its value. Corrects all such attributes, so that other
-/// rules do not report them again.
+/// The broken rule for the first projected attribute of a composite item that disagrees with its value, if any. Corrects all
+/// such entries of `attributes`, so that other rules do not report them again.
 fn repair_torn(
     layout: Layout,
     item: Item<'_>,
@@ -103,7 +106,8 @@ fn repair_torn(
     first
 }
 
-/// An attribute that is missing, was never written, or has the wrong type.
+/// The broken rule for the first attribute that is outside the projection, is not in the layout, has the wrong type, or is
+/// missing. Attributes named `aws:rep:…` are ignored.
 fn malformed(
     layout: Layout,
     attributes: &Map<String, Value>,
@@ -124,7 +128,8 @@ fn malformed(
     Some(Rule::MissingAttribute { attribute: missing.to_owned() })
 }
 
-/// Whether an item of the layout can have this attribute, with a value of this type.
+/// Whether an item of the layout can have the attribute `name`, with a value of this type. `item` is used only for
+/// `Layout::Ring`, whose slots `e1` to `e8` must be 0 beyond the item's length `n`.
 pub(super) fn is_possible(layout: Layout, item: &Map<String, Value>, name: &str, value: &Value) -> bool {
     // The slots of a ring beyond its length hold 0, and the model does not see them.
     let slot =

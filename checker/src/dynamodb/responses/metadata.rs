@@ -71,7 +71,7 @@ pub(super) fn inspect_records(inspection: &mut Inspection<'_>, call: &Call) {
     }
 }
 
-/// Checks a member whose value the client already knows. It may be missing, but must not differ.
+/// Reports `wrong-stream-metadata` if the member `name` of `object` differs from `expected`. A missing member is only noted.
 fn expect(inspection: &mut Inspection<'_>, object: &Value, name: &str, expected: &Value) {
     match object.get(name) {
         None => inspection.oddity("no `StreamArn` or `StreamViewType`"),

@@ -20,11 +20,11 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-/// The function that takes a backup. Its value is a unique number.
+/// The operation name (`f`) for taking a backup. The operation's value is a unique number.
 pub const BACKUP: &str = "backup";
-/// The function that asks for a [`Request`] and returns the restored [`Contents`].
+/// The operation name (`f`) for a restore. The operation is invoked with a [`Request`], and returns the restored [`Contents`].
 pub const RESTORE: &str = "restore";
-/// The function of any other request on the way to a restored table. No check reads it.
+/// The operation name (`f`) for any other request on the way to a restored table. No check reads it.
 pub const RESTORE_STEP: &str = "restore-step";
 
 /// The state to restore.
@@ -57,13 +57,13 @@ impl Request {
         Self { source, tolerance_ns: u64::try_from(tolerance.as_nanos()).unwrap_or(u64::MAX), transactions }
     }
 
-    /// The argument of a [`RESTORE`].
+    /// Encodes the request as the argument of a [`RESTORE`]: a list of one object.
     #[must_use]
     pub fn to_value(&self) -> Value {
         json!([self])
     }
 
-    /// The request in the argument of a [`RESTORE`].
+    /// Parses the argument of a [`RESTORE`]. `None` if it is malformed.
     #[must_use]
     pub fn from_value(value: &Value) -> Option<Self> {
         <[Self; 1]>::deserialize(value).ok().map(|[request]| request)
@@ -76,7 +76,7 @@ impl Request {
 pub struct Contents {
     /// The rows of the table.
     pub items: Vec<Value>,
-    /// The rows of its global index, which covers every item. None if it has no index.
+    /// The rows of its global index, which covers every item. `None` if no index was scanned.
     pub index: Option<Vec<Value>>,
 }
 
@@ -87,13 +87,13 @@ impl Contents {
         Self { items, index }
     }
 
-    /// The result of a [`RESTORE`].
+    /// Encodes the contents as the result of a [`RESTORE`]: a list of one object.
     #[must_use]
     pub fn to_value(&self) -> Value {
         json!([self])
     }
 
-    /// The contents in the result of a [`RESTORE`].
+    /// Parses the result of a [`RESTORE`]. `None` if it is malformed, or a row lacks its key or value.
     #[must_use]
     pub fn from_value(value: &Value) -> Option<Self> {
         let [contents] = <[Self; 1]>::deserialize(value).ok()?;

@@ -92,8 +92,9 @@ impl<'a, 'h> Restored<'a, 'h> {
         self.found
     }
 
-    /// Reports a wrong item. `causes` are the anomaly names that fit. If a finding with the first name exists, only its
-    /// count grows, except that each kind of phantom is its own finding.
+    /// Adds a finding about the item `key`, with the writes `cited` in its proof. `causes` are the anomaly names that fit, and it
+    /// takes the mildest. If a finding with the first name exists, only its count grows, except that each kind of phantom is
+    /// its own finding.
     fn report(&mut self, causes: &[&str], key: &str, cited: &[&Write<'_>], facts: CopyFacts) {
         let has_rule = |found: &&mut Finding| {
             let is_same_rule =
@@ -126,7 +127,7 @@ impl<'a, 'h> Restored<'a, 'h> {
             .max_by_key(|write| write.start)
     }
 
-    /// What a correct restore could have shown.
+    /// The distinct values that a correct restore could have shown for `key`, at most `LISTED`. Null stands for absence.
     fn expected(&self, key: &str) -> Vec<Value> {
         let mut values = Vec::new();
         for value in
@@ -139,7 +140,7 @@ impl<'a, 'h> Restored<'a, 'h> {
         values
     }
 
-    /// Every state that the item can have had within the window.
+    /// The writes of `key` that can have been current within the window, with `None` if its initial absence can have been.
     fn possible(&self, key: &str) -> Sources<'a, 'h> {
         let settled = self.settled(key);
         let is_possible = |write: &&Write<'_>| {
@@ -151,7 +152,8 @@ impl<'a, 'h> Restored<'a, 'h> {
         initial.into_iter().chain(self.writes_of(key).iter().filter(is_possible).map(Some)).collect()
     }
 
-    /// Checks a restored value. Returns its write, unless there is none or it failed.
+    /// Reports the restored `value` of `key` if it is a phantom, was written after the window, or was overwritten before it.
+    /// Returns its write, unless there is none or it failed.
     fn check_item(&mut self, key: &str, value: &Value) -> Option<&'a Write<'h>> {
         let restore = self.restore.clone();
         let Some(write) = self.writes_of(key).iter().find(|write| !value.is_null() && write.value == value)
@@ -180,8 +182,8 @@ impl<'a, 'h> Restored<'a, 'h> {
         Some(write)
     }
 
-    /// Checks an item that the restored table lacks. Returns the states that explain its absence, or an empty list if
-    /// the absence is wrong.
+    /// Checks an item that the restored table lacks. Returns the deletes that explain its absence, with `None` for the initial
+    /// state. If nothing explains it, reports that and returns an empty list.
     ///
     /// A wrong absence is either a missing put or a delete from after the window. The delete is assumed if
     /// `is_too_new`, which says that another item shows a write from after the window.
@@ -214,7 +216,7 @@ impl<'a, 'h> Restored<'a, 'h> {
     }
 
     /// Reports torn transactions. If an item certainly shows a transaction, the transaction's other items must show it too, or a
-    /// write that can have followed it.
+    /// write that can have followed it. `sources` has, for each key, the writes that can have left it as it was restored.
     fn check_transactions(&mut self, sources: &BTreeMap<&str, Sources<'a, 'h>>) {
         let mut torn = BTreeSet::new();
         for (&key, own) in sources {

@@ -9,14 +9,14 @@ use serde_json::Value;
 use crate::finding::facts::copies::Written;
 use crate::history::{History, Operation, Outcome, TRANSACTION, key_name};
 
-/// The instants that a restore may show, both ends included.
+/// The instants that a restore may show, in nanoseconds on the history's clock, both ends included.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Window {
     pub(super) from: u64,
     pub(super) to: u64,
 }
 
-/// What one operation did to one key.
+/// A put or delete of one key by one operation, which may be a transaction. Times are in nanoseconds.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Write<'h> {
     pub(super) operation: Operation<'h>,
@@ -37,7 +37,8 @@ impl Write<'_> {
     }
 }
 
-/// The keys and values that an operation writes. None if it is a malformed write or transaction.
+/// The value that a `write` or `txn` gives each key, with null for a delete. Empty for any other operation. `None` if a write
+/// has no key, or a transaction has a step that is not a write or writes a key twice.
 pub(crate) fn changes<'h>(operation: &Operation<'h>) -> Option<BTreeMap<String, &'h Value>> {
     match operation.f() {
         "write" => Some([(operation.key()?.to_string(), operation.argument())].into()),

@@ -87,7 +87,8 @@ fn is_awaited(write: &Operation<'_>) -> bool {
 
 impl<'h> Writes<'h> {
     /// Checks the item's `records`, which are in order of delivery, and adds violations to `findings`. `last_poll` is the poll by
-    /// which every record had to arrive, if there is one.
+    /// which every record had to arrive, if there is one. Returns the acknowledged changes that may still be delivered, and the
+    /// positions of the records that are phantoms, duplicates or out of order.
     pub(super) fn check(
         &self,
         records: &[&Delivery<'h>],
@@ -148,7 +149,8 @@ impl<'h> Writes<'h> {
         ItemResult { pending, misplaced: misplaced.chain(duplicates).map(|one| one.position).collect() }
     }
 
-    /// Whether lost changes explain the old image of a record.
+    /// Whether the `lost` changes explain the old image of the record `one`: it is the value of a lost write, or it is absent and
+    /// an undelivered delete of a value with a lost change can have come between `previous`, the record before, and `one`.
     fn follows_loss(
         &self,
         one: &Matched<'_, 'h>,
@@ -249,8 +251,8 @@ impl<'h> Writes<'h> {
         moved
     }
 
-    /// Reports an undelivered change as lost if its `successor` has arrived, or if `last_poll` had to return it.
-    /// Returns whether the change was reported.
+    /// Reports an undelivered change as lost if there is a `successor`, or if `last_poll` had to return it. `successor` is the
+    /// delivered record of a later change, with what proves it later. Returns whether the change was reported.
     fn report_lost(
         &self,
         change: Change,

@@ -38,8 +38,8 @@ impl<'a> Lineage<'a> {
     }
 }
 
-/// Reports consecutive records of an item that come from unrelated shards. Skips the `misplaced` records, which have
-/// findings of their own.
+/// Reports `wrong-stream-metadata` if consecutive records of an item come from shards of which neither descends from the other,
+/// once per pair of shards. Skips the `misplaced` records, given by key and position, which have findings of their own.
 pub(super) fn check(
     deliveries: &[(Key, Delivery<'_>)],
     misplaced: &BTreeSet<(&Key, usize)>,

@@ -68,7 +68,8 @@ impl std::fmt::Display for Change {
 }
 
 impl StreamRecord {
-    /// Parses an element of GetRecords' `Records`.
+    /// Extracts the fields from `record`, an element of GetRecords' `Records` that was read from `shard`. An image becomes its
+    /// number `v`, null if it is empty, or else its JSON text. Long strings are shortened, and `parents` is left empty.
     #[must_use]
     pub fn new(shard: &str, record: &Value) -> Self {
         let bounded = |value: &Value| {
@@ -95,7 +96,8 @@ impl StreamRecord {
         }
     }
 
-    /// The change that its images describe.
+    /// The change that its images describe: a write of the new value or, if there is none, a delete of the old one. `None` if
+    /// that value is not an integer.
     #[must_use]
     pub fn change(&self) -> Option<Change> {
         if self.new.is_null() {

@@ -66,7 +66,8 @@ fn complete_tally(run: &mut Run<'_, '_>) -> Result<(), String> {
     run.storage.scan(&mut |chunk| run.tally.add(chunk.operations()))
 }
 
-/// Runs a check again on all keys with findings at once, and takes the new findings unless they are less complete.
+/// Runs a check again on all keys with findings at once. Replaces the findings in `sum`, its merged result of all batches, and
+/// the stats that depend on them, unless the new ones are less complete.
 ///
 /// Which findings are listed, and which of two responses is blamed, depends on the other keys with findings. If those
 /// keys are too large to check together, nothing changes, since each batch then had enough of them.
@@ -141,8 +142,8 @@ fn phantom(finding: &mut Finding) -> Option<(&Value, &mut Option<Op>)> {
     }
 }
 
-/// Makes each phantom finding cite the write of its value, if the history has exactly one, and that write went to
-/// another key and did not fail.
+/// Makes each `phantom-value` finding cite the write of its value, if the history has exactly one, and that write went to
+/// another key and did not fail. Scans `storage` unless the tally rules such writes out, and rewrites the explanations.
 fn cite_other_keys(report: &mut Report, tally: &Tally, storage: &dyn Storage) -> Result<(), String> {
     let mut writers: FxHashMap<Value, Vec<Vec<Event>>> = FxHashMap::default();
     let mut cited = BTreeSet::new();
@@ -184,15 +185,15 @@ fn cite_other_keys(report: &mut Report, tally: &Tally, storage: &dyn Storage) ->
     Ok(())
 }
 
-/// Pairs of stat names: the count of all observations, and the count of those that no finding excluded.
+/// For reads and for writes: the stat that counts all of them, and the stat that counts those that no finding excluded.
 const LEFT: [(Stat, Stat); 2] = [(Stat::READS, Stat::READS_LEFT), (Stat::WRITES, Stat::WRITES_LEFT)];
 
 fn excluded(report: &Report, all: Stat, left: Stat) -> Option<u64> {
     Some(report.stats.number(all)?.saturating_sub(report.stats.number(left)?))
 }
 
-/// Replaces the report's counts of observations with those of the whole history. The merged counts are too low, because
-/// only invalid batches report them.
+/// Replaces the report's counts of reads, writes, conditions and old images with those of the whole history. The merged counts
+/// are too low, because only invalid batches report them.
 fn count_observations(tally: &Tally, report: &mut Report) {
     let mut counts = tally.observations;
     // Operations that the check saw beyond the tally's are the writes of initial values.

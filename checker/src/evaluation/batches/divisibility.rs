@@ -23,7 +23,7 @@ pub enum Divisibility {
 
 impl Divisibility {
     /// Whether all, some or none of the `checks` can look for violations in batches. `sample` has some events of the
-    /// history, or is `None` if nothing has been recorded yet.
+    /// history, or is `None` if nothing has been recorded yet. `Indivisible` if those events cannot be divided by key.
     #[must_use]
     pub fn of(checks: &[Box<dyn Check>], model: &str, sample: Option<&[Event]>) -> Self {
         if !sample.is_none_or(|events| has_separate_keys(model, events)) {

@@ -24,7 +24,7 @@ use crate::history::{Event, History};
 use crate::promise::constrains_final_state;
 use crate::verdict::{Budget, Check};
 
-/// A small budget. Whatever it cannot decide is left to the final check of the whole history.
+/// The small budget of a check while the history grows. Whatever it cannot decide is left to the final check.
 const BUDGET: Budget = Budget { steps: 10_000_000, bytes: 256 << 20 };
 
 /// Anomalies that are never certain here. They depend on the writes of other keys or on the faults, which the recent
@@ -45,8 +45,8 @@ pub struct Subject<'a> {
 }
 
 impl Subject<'_> {
-    /// A sentence for the user on which violations these checks cannot establish before the run ends. `None` if there
-    /// is no such limit.
+    /// A sentence for the user on which violations of the consistency model cannot stop the run early, because the named `checks`
+    /// decide them only at the end, or because they may turn out to be allowed. `None` if there is no such limit.
     #[must_use]
     pub fn limit(&self, checks: &[&str]) -> Option<String> {
         let of_promise = checks.iter().copied().filter(|check| judges_promise(check));
@@ -92,7 +92,7 @@ fn judges_promise(check: &str) -> bool {
     !matches!(RuleSource::of(check), RuleSource::Requirement(_))
 }
 
-/// A history that is still being recorded, before its final reads.
+/// A history that is still being recorded, before its final reads, with the checks that look for certain violations in it.
 pub struct Growing {
     plan: Plan,
     allowed: Allowed,
@@ -100,7 +100,8 @@ pub struct Growing {
 }
 
 impl Growing {
-    /// An empty history. It keeps events up to a footprint of `bytes_max`.
+    /// An empty history that keeps events up to a footprint of `bytes_max`. Of `checks`, it keeps only those whose violations
+    /// are certain before the run ends.
     #[must_use]
     pub fn new(subject: Subject<'_>, mut checks: Vec<Box<dyn Check>>, bytes_max: u64) -> Self {
         let Subject { model, promise, allow, .. } = subject;
@@ -119,13 +120,14 @@ impl Growing {
         self.recent.push(event);
     }
 
-    /// Whether operations were left out, because the history grew too large.
+    /// Whether some operations could not be checked, because the history grew too large.
     #[must_use]
     pub fn has_missed(&self) -> bool {
         self.recent.has_missed
     }
 
-    /// Checks the keys that have new events, and returns a violation that is certain and will not be allowed.
+    /// Checks the groups of keys with a completion since the last call, and returns the first violation that is certain and
+    /// will not be allowed, if any.
     pub fn certain_violation(&mut self) -> Option<Finding> {
         let mut events = self.recent.take_changed();
         if events.is_empty() {

@@ -110,7 +110,8 @@ impl Sum {
         report.unknown.truncate(if lists_every_key(check) { KEPT } else { REASONS });
     }
 
-    /// The outcome, as if the check had seen all these keys at once.
+    /// The outcome, as if the check had seen all these keys at once: orders the findings of several batches, adds totals if some
+    /// were left out, and notes the blind spots of a valid result. `sample` is an excerpt of the history for those notes.
     pub(super) fn finish(mut self, check: &str, model: &str, sample: &History<'_>) -> Finished {
         let report = &mut self.outcome.report;
         if self.faulty_keys.is_none() {
@@ -145,8 +146,8 @@ fn keep_new_kinds(earlier: &Report, report: &mut Report) {
     report.reach.retain(|reach| keys.contains(&reach.key));
 }
 
-/// Sorts the findings of several batches. Unless the check lists every key, also limits how many of each name are
-/// listed, but keeps the first of each class.
+/// Sorts the findings of several batches: by key if the check lists every key, and otherwise by their last operation. In the
+/// latter case it also lists at most `LISTED` of each name, besides the first of each class.
 fn order_findings(check: &str, report: &mut Report) {
     if lists_every_key(check) {
         report.findings.index_sort_by(|a, b| a.anomaly.key.cmp(&b.anomaly.key));
@@ -195,7 +196,8 @@ fn add_reports(report: &mut Report, other: Report) {
     }
 }
 
-/// Records that some key has this evidence. A report that was undecided only for the lack of it becomes valid.
+/// Records in an outcome that some key has this evidence. If that is at least the evidence that the report lacked, drops that
+/// reason, and a report that was undecided for no other reason becomes valid.
 fn accept_evidence(Finished { report, summands, .. }: &mut Finished, evidence: Evidence) {
     summands.evidence = Some(evidence);
     let Some((_, reason)) = summands.no_evidence.take_if(|(needed, _)| *needed <= evidence) else { return };

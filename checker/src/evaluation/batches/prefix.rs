@@ -22,7 +22,8 @@ use crate::verdict::{Check, Report, Validity};
 /// The most indeterminate writes that are appended to a prefix. With more, a search would decide nothing.
 const LATER_WRITES_MAX: usize = 10_000;
 
-/// Runs those of the `selected` checks that are sound on a prefix.
+/// Runs those of the `selected` checks that are sound on the prefix `events`, and records their results in `run`. First cuts
+/// the prefix until all open operations have known arguments, and appends the later writes that a check needs.
 pub(super) fn check(
     run: &mut Run<'_, '_>,
     mut events: Vec<Event>,
@@ -52,8 +53,8 @@ pub(super) fn check(
     Ok(())
 }
 
-/// Reduces a report on a prefix to what also holds for the whole history. Returns false if nothing does, and the caller
-/// must discard the report.
+/// Reduces a report on a prefix to what also holds for the whole history: valid becomes unknown, and losses and phantom values
+/// are marked as undiagnosed. Returns false if its findings may be false, and the caller must then discard the report.
 pub(super) fn qualify(plan: &Plan, check: &str, Finished { report, summands, .. }: &mut Finished) -> bool {
     let stands = !may_read_ahead(plan, check, report);
 
@@ -100,7 +101,7 @@ fn length_with_arguments(events: &[Event], sample: &History<'_>) -> usize {
 }
 
 /// The writes after a prefix that could explain a response in it, each as an open and unconditional write in a session of
-/// its own. None if they are unknown or too many.
+/// its own. Scans `storage` for them. `None` if `events` is empty, the rest of the history is unreadable, or there are too many.
 fn later_writes(events: &[Event], storage: &dyn Storage) -> Result<Option<Vec<Event>>, String> {
     let Some(last) = events.last().filter(|_| !storage.extent().is_cut) else { return Ok(None) };
     // Collect the values that the prefix observed or required, by key. `None` stands for any value.

@@ -22,10 +22,10 @@ use crate::model::descriptor_of;
 
 /// How much of the start of the history is kept, as a footprint.
 const HEAD_BYTES: u64 = 1 << 20;
-/// Beyond so many kinds, further functions are not told apart. No built-in model has that many.
+/// Beyond so many kinds, further functions are treated as one. No built-in model has that many.
 const KINDS_MAX: usize = 4_096;
 
-/// Collects the sample.
+/// A sample under construction: the start of a history, and the first and last operation of each kind so far.
 #[derive(Debug, Default)]
 pub struct Sample {
     head: Vec<Event>,
@@ -62,7 +62,7 @@ impl Sample {
         }
     }
 
-    /// Its events, in order.
+    /// The sample's events in history order, each once.
     #[must_use]
     pub fn into_events(self) -> Vec<Event> {
         let mut events = self.head;
@@ -75,7 +75,7 @@ impl Sample {
 
 impl Plan {
     /// Whether the writes in `part` reach into the last tenth of the load, which runs from the history's first write to
-    /// its last. `sample` must contain those two writes.
+    /// its last. `part` is some of the history's operations, and `sample` must contain those two writes.
     #[must_use]
     pub fn reaches_end_of_load(&self, sample: &[Operation<'_>], part: &[Operation<'_>]) -> bool {
         let state = descriptor_of(&self.model).final_state;

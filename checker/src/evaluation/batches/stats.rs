@@ -33,7 +33,8 @@ pub(super) fn add(Finished { report, summands, .. }: &mut Finished, more: &mut F
     }
 }
 
-/// The member `name` of an object, or the row of `lag` for the pair of regions with that name.
+/// The member `name` of an object, which is created if missing. If `value` is the list of a global table's `lag` rows, the row
+/// whose pair of regions is `name`.
 fn part_of<'v>(value: &'v mut Value, name: &str) -> &'v mut Value {
     match value.as_array().and_then(|rows| rows.iter().position(|row| pair_of_regions(row) == name)) {
         Some(place) => &mut value[place],
@@ -78,8 +79,8 @@ fn add_value(name: &str, sum: &mut Value, more: Value) {
     }
 }
 
-/// Merges the rows of a global table's `lag`, keeping the longest lag of each period. The percentiles are recomputed
-/// from the merged distributions afterwards.
+/// Merges `more` into `rows` of a global table's stat `lag`, one per pair of regions, keeping the longest lag of each period.
+/// The percentiles are recomputed from the merged distributions afterwards.
 fn add_lags(rows: &mut Vec<Value>, more: Vec<Value>) {
     for other in more {
         let Some(row) = rows.iter_mut().find(|row| pair_of_regions(row) == pair_of_regions(&other)) else {

@@ -1,4 +1,4 @@
-//! Tells the checks of DynamoDB's tables the few facts that they need about the keys in other batches.
+//! Gives the checks of DynamoDB's tables the few facts that they need about the keys in other batches.
 //!
 //! A long history is checked in *batches*, each with some of its keys. The *plan* lists the checks to run, and the *storage*
 //! holds the whole history.

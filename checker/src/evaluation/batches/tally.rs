@@ -15,7 +15,7 @@ use crate::linearizability::register::object::{Action, Entry, Object};
 use crate::verdict::Facet;
 use crate::verdict::stats::Stat;
 
-/// The stats that count observations.
+/// The stats that count each type of observation: reads, writes, conditions that held or failed, and returned old values.
 pub(super) const OBSERVATIONS: [Stat; 5] =
     [Stat::READS, Stat::WRITES, Stat::CONDITIONS_HELD, Stat::CONDITIONS_REFUSED, Stat::IMAGES];
 
@@ -69,7 +69,7 @@ impl Tally {
     }
 }
 
-/// A word of the filter, and the value's bits in it.
+/// The index of the value's word in the Bloom filter, and the mask of its bits in that word.
 fn filter_bits(value: &Value) -> (usize, u64) {
     let mut hasher = DefaultHasher::new();
     value.hash(&mut hasher);

@@ -41,7 +41,7 @@ impl Balance<'_> {
         self.sum.as_ref().is_some_and(|sum| sum.base.value() != self.value)
     }
 
-    /// The changes since the base, each with whether it must be included.
+    /// The transfers' changes to this account since the base, each with whether the read had to include it (true) or only may.
     fn changes(&self) -> impl Iterator<Item = (&Change<'_>, bool)> {
         let certain = self.sum.iter().flat_map(|sum| &sum.certain).map(|change| (change, true));
         certain.chain(self.sum.iter().flat_map(|sum| &sum.possible).map(|change| (change, false)))

@@ -83,8 +83,8 @@ impl<'h> Bank<'_, 'h> {
         known.or(self.case.initial(account).as_i64()).map(|balance| Base::Initial(balance.into()))
     }
 
-    /// The account's name, and the sum that leads to the range that the check `stated` for it. If no range was stated,
-    /// any sum whose range excludes the balance.
+    /// Explains which balances `read` could have returned for `account`. Returns the account's name, and the sum that leads to
+    /// the range that the check `stated`, or without one, any sum whose range excludes the balance. `None` if no sum fits.
     fn bounds(
         self,
         read: &Operation<'h>,

@@ -64,8 +64,9 @@ fn of_facts(facts: &Facts, case: FindingInHistory<'_, '_>) -> Option<Culprit> {
     }
 }
 
-/// The fallback if the facts name no response. Blames the response that the check excluded, or else the proof's last
-/// operation to complete, since nothing was wrong until then.
+/// Guesses the wrong response if the facts name none: the one that the check excluded, or else the proof's last operation to
+/// complete. It contradicts the failed write in an `aborted-read`, and otherwise the proof's last operation on its key that
+/// was acknowledged before it began.
 fn of_proof(case: FindingInHistory<'_, '_>) -> Option<Culprit> {
     let proof = case.proof();
     let last = proof.iter().max_by_key(|op| (op.is_served(), op.ret));

@@ -39,13 +39,13 @@ impl<'h> Entry<'h> {
         }
     }
 
-    /// The writes with this function that may have taken effect before the read completed.
+    /// The element's writes with the function `f` (`add` or `remove`) that may have taken effect before `read` completed.
     fn effective(&self, f: &str, read: &Operation<'_>) -> impl Iterator<Item = &Operation<'h>> {
         self.writes.iter().filter(move |op| op.f() == f && may_affect(op, read))
     }
 
     /// The index of the last write with the function `f` that was acknowledged before `read` began. `None` unless it
-    /// follows every `opposite` write that may affect the read.
+    /// follows every write with the function `opposite` that may affect the read. One is `add`, and the other `remove`.
     fn settled_by(&self, f: &str, opposite: &str, read: &Operation<'_>) -> Option<u64> {
         let last = self.writes.iter().rfind(|op| op.f() == f && precedes(op, read))?;
         self.effective(opposite, read).all(|other| precedes(other, last)).then_some(last.index)
@@ -81,7 +81,8 @@ impl<'h> Entry<'h> {
     }
 }
 
-/// The elements that a successful read returned. A set that does not exist has none.
+/// The elements that a successful read or replica read returned. A set that does not exist has none. `None` for any other
+/// operation, or a result that is not a list.
 #[must_use]
 pub fn returned<'h>(op: &Operation<'h>) -> Option<&'h [Value]> {
     let is_read = (op.f() == "read" || op.is_replica_read()) && op.outcome() == Outcome::Ok;
@@ -91,7 +92,7 @@ pub fn returned<'h>(op: &Operation<'h>) -> Option<&'h [Value]> {
     }
 }
 
-/// The elements that a replica read requested, unless it requested all.
+/// The elements that a replica read requested. `None` if it requested all, or `read` is not a replica read.
 #[must_use]
 pub fn asked<'h>(read: &Operation<'h>) -> Option<&'h Vec<Value>> {
     read.invocation.value.as_array().filter(|_| read.is_replica_read())
@@ -119,7 +120,8 @@ pub(super) fn compare<'h>(case: FindingInHistory<'_, 'h>, read: &Operation<'h>) 
     Some(Elements { read: read.index, subject, alike, rows: rows(&entries, at) })
 }
 
-/// The elements that the read returned or could have, in the order of their first writes.
+/// An entry for each element that the read returned or could have, in the order of their first writes, with those that nobody
+/// wrote last. `None` unless `read` is a successful read of a set.
 fn entries<'h>(case: FindingInHistory<'_, 'h>, read: &Operation<'h>) -> Option<Vec<Entry<'h>>> {
     let writes = case.of_key().filter(|op| matches!(op.f(), "add" | "remove"));
     let mentions =
@@ -147,7 +149,8 @@ fn entries<'h>(case: FindingInHistory<'_, 'h>, read: &Operation<'h>) -> Option<V
     Some(entries)
 }
 
-/// Marks undecided elements as present if an earlier read returned them, and no remove can have followed.
+/// Marks an element that `read` was free to return or omit as required, if the read `earlier` returned it and no remove can
+/// have followed.
 fn learn(entries: &mut [Entry<'_>], earlier: &Operation<'_>, read: &Operation<'_>) {
     let seen: HashSet<&Value> = returned(earlier).into_iter().flatten().collect();
     for entry in
@@ -179,7 +182,8 @@ fn stated_element(facts: &Facts) -> Option<&Value> {
     }
 }
 
-/// The position of the element that the finding is about.
+/// The index in `entries` of the wrong element that the finding is about: the one that it names, or else the first that fits
+/// it. `None` if the read is not wrong about such an element.
 fn subject(case: FindingInHistory<'_, '_>, entries: &[Entry<'_>]) -> Option<usize> {
     let first = |wanted: &dyn Fn(&Entry<'_>) -> bool| {
         entries.iter().position(|entry| entry.mismatch().is_some() && wanted(entry))
@@ -202,8 +206,8 @@ fn subject(case: FindingInHistory<'_, '_>, entries: &[Entry<'_>]) -> Option<usiz
     }
 }
 
-/// A weaker expectation for an element other than the finding's subject, if its mismatch may be legitimate. `None` if
-/// there is no such mismatch.
+/// A weaker expectation for an element other than the finding's subject, if its mismatch may be legitimate: the read may lag,
+/// or a merge may have restored it. Otherwise `None`. `other` is that element's mismatch, and `subject` is the subject's.
 fn excuse(
     case: FindingInHistory<'_, '_>,
     other: Option<Mismatch>,

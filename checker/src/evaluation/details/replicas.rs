@@ -31,7 +31,7 @@ const CHECKS: [&str; 2] = ["convergence", "resurrection"];
 /// The most writes that are listed. Those that the anomaly names, or that a replica holds, take priority.
 const LISTED_MAX: usize = 8;
 
-/// Whether an operation may have changed the key.
+/// Whether an operation is anything but a `read` or a replica read, whatever its outcome.
 #[must_use]
 pub fn is_write(op: &Operation<'_>) -> bool {
     op.f() != "read" && !op.is_replica_read()
@@ -76,7 +76,8 @@ pub(super) fn compare(case: FindingInHistory<'_, '_>) -> Option<Replicas> {
     })
 }
 
-/// Whether the response that is marked as wrong is more credible than the one that it disagrees with.
+/// Whether the read `details.wrong` is more credible than `details.contradicts`: more final reads agree with it or, on a tie, it
+/// lacks fewer writes. False unless both are final reads in `details.replicas`.
 pub(super) fn is_more_credible(case: FindingInHistory<'_, '_>, details: &Details) -> bool {
     let [own, other] =
         [details.wrong, details.contradicts].map(|read| credibility(case, details.replicas.as_ref()?, read?));
@@ -84,7 +85,7 @@ pub(super) fn is_more_credible(case: FindingInHistory<'_, '_>, details: &Details
 }
 
 /// Ranks a final read, where greater is more credible: first by how many final reads agree with it, then by how few
-/// writes it lacks.
+/// writes it lacks. `read` is its operation index. `None` if it is not among the reads of `replicas`.
 fn credibility(
     case: FindingInHistory<'_, '_>,
     replicas: &Replicas,
@@ -98,8 +99,8 @@ fn credibility(
     Some((agreeing.count(), Reverse(lacked.count())))
 }
 
-/// The final reads, and the nodes that are no replicas. If the facts name no reads, as for some findings of earlier releases,
-/// these are each node's last replica read, or else the reads that the anomaly names.
+/// The final reads of the finding's key, and the names of the nodes that replied that they are not its replicas. If the facts
+/// name no reads, each node's last replica read is used, or else the reads that the anomaly cites. `None` if there are none.
 fn final_reads<'h>(case: FindingInHistory<'_, 'h>) -> Option<(Vec<Operation<'h>>, Vec<String>)> {
     let replica_reads = case.of_key().filter(|op| op.is_replica_read());
     let last: BTreeMap<&str, Operation<'h>> =
@@ -121,7 +122,7 @@ fn final_reads<'h>(case: FindingInHistory<'_, 'h>) -> Option<(Vec<Operation<'h>>
     Some((reads, others.into_iter().map(|(&node, _)| node.to_owned()).collect()))
 }
 
-/// A successful final read.
+/// One replica's state, as a successful final read returned it.
 struct Replica<'h> {
     response: &'h Event,
     elements: Option<HashSet<&'h Value>>,

@@ -71,7 +71,7 @@ impl Recent {
         }
     }
 
-    /// All events of the groups that have changed since the last call, in order.
+    /// Copies of all events of the groups with a completion since the last call, in history order. Forgotten groups are left out.
     pub(super) fn take_changed(&mut self) -> Vec<Event> {
         let keys = std::mem::take(&mut self.changed);
         let keys = keys.into_iter().filter(|&key| !self.is_forgotten(key));

@@ -90,7 +90,8 @@ impl Allowed {
         Self { names: names.to_vec(), highest_grade: permitted.filter_map(grade_of_cause).max() }
     }
 
-    /// Findings up to this grade may turn out to be allowed.
+    /// The highest grade of any allowed cause. Findings up to this grade may turn out to be allowed. `None` if no finding can
+    /// be renamed to an allowed anomaly.
     pub(super) fn highest_grade(&self) -> Option<Grade> {
         self.highest_grade
     }
