@@ -67,10 +67,10 @@ fn recount(report: &mut Report, before: &BTreeMap<String, u64>, listed: usize) {
         report.stats.extend(after.into_iter().map(|(name, count)| (name, count.into())));
     }
     let mut seen = BTreeSet::new();
-    let mut place = 0;
+    let mut visited = 0;
     let unlisted = report.findings.extract_if(.., |finding| {
-        place += 1;
-        !seen.insert(FindingClass::of(finding)) && place > listed
+        visited += 1;
+        !seen.insert(FindingClass::of(finding)) && visited > listed
     });
     report.unlisted = unlisted.collect();
 }

@@ -82,11 +82,11 @@ pub fn verify_all(events: &[Event], model: &str, anomalies: &[Anomaly]) -> Vec<R
     for (at, anomaly) in anomalies.iter().enumerate() {
         found.entry(anomaly.key.as_ref()).or_default().push(at);
     }
-    let found: Vec<_> = found.into_iter().map(|(key, places)| (objects.remove(&key), places)).collect();
-    let answers = in_parallel(found.into_iter(), |(object, places)| {
+    let found: Vec<_> = found.into_iter().map(|(key, positions)| (objects.remove(&key), positions)).collect();
+    let answers = in_parallel(found.into_iter(), |(object, positions)| {
         let key = Findings { all: &operations, object: object.unwrap_or_default(), model };
-        let answers = key.verify(&places.iter().map(|&at| &anomalies[at]).collect::<Vec<_>>());
-        places.into_iter().zip(answers).collect::<Vec<_>>()
+        let answers = key.verify(&positions.iter().map(|&at| &anomalies[at]).collect::<Vec<_>>());
+        positions.into_iter().zip(answers).collect::<Vec<_>>()
     });
     let mut answers: Vec<_> = answers.into_iter().flatten().collect();
     answers.sort_by_key(|&(at, _)| at);
@@ -117,13 +117,13 @@ impl Findings<'_> {
                 Err(CertificateFault::NotNeeded { .. }) if !anomaly.irreducible => Ok(()),
                 answer => answer,
             });
-            for (place, change) in changes.get(at).into_iter().flatten() {
-                object[*place] = change.operation(&object[*place]);
+            for (position, change) in changes.get(at).into_iter().flatten() {
+                object[*position] = change.operation(&object[*position]);
             }
             for dropped in anomaly.dropped.iter().filter(|_| !is_register) {
                 let acknowledged = dropped.op.filter(|_| dropped.facet == Facet::Acknowledgements);
-                if let Some((place, completion)) = acknowledged.and_then(|index| failures.get(&index)) {
-                    object[*place].completion = Some(completion);
+                if let Some((position, completion)) = acknowledged.and_then(|index| failures.get(&index)) {
+                    object[*position].completion = Some(completion);
                 }
                 match acknowledged.filter(|_| anomaly.kind == DOUBLE_APPLY) {
                     Some(index) => aside.repeated.push(index),
@@ -139,10 +139,11 @@ impl Findings<'_> {
     fn failures(&self, dropped: &[&[Dropped]]) -> BTreeMap<u64, (usize, Event)> {
         let failure = |dropped: &Dropped| {
             let index = dropped.op.filter(|_| dropped.facet == Facet::Acknowledgements)?;
-            let place = self.object.binary_search_by_key(&index, |operation| operation.index).ok()?;
-            let failure =
-                self.object[place].completion.filter(|_| self.object[place].outcome() == Outcome::Fail)?;
-            Some((index, (place, Event { kind: EventType::Info, ..failure.clone() })))
+            let position = self.object.binary_search_by_key(&index, |operation| operation.index).ok()?;
+            let failure = self.object[position]
+                .completion
+                .filter(|_| self.object[position].outcome() == Outcome::Fail)?;
+            Some((index, (position, Event { kind: EventType::Info, ..failure.clone() })))
         };
         dropped.iter().copied().flatten().filter_map(failure).collect()
     }
@@ -194,22 +195,22 @@ impl Claim<'_> {
         can_be_ordered: Decision<'_, O>,
     ) -> Result<(), CertificateFault> {
         let (operations, indexes) = semantics::strengths(self.object, self.dropped, read);
-        let place = |index: &u64| indexes.binary_search(index).ok();
+        let position_of = |index: &u64| indexes.binary_search(index).ok();
         let Anomaly { ops: members, irreducible, .. } = self.anomaly;
-        let places: Vec<usize> = members.iter().filter_map(place).collect();
-        prove(&operations, &places, *irreducible, can_be_ordered, MODELLED_STEPS).map_err(
-            |fault| match fault {
+        let positions: Vec<usize> = members.iter().filter_map(position_of).collect();
+        prove(&operations, &positions, *irreducible, can_be_ordered, MODELLED_STEPS).map_err(|fault| {
+            match fault {
                 CertificateFault::NotNeeded { index } => {
-                    let index = usize::try_from(index).ok().and_then(|place| indexes.get(place)).copied();
+                    let index = usize::try_from(index).ok().and_then(|at| indexes.get(at)).copied();
                     CertificateFault::NotNeeded { index: index.unwrap_or_default() }
                 }
                 // No member has an effect or an observation.
                 CertificateFault::Empty => CertificateFault::ProvesNothing,
                 other => other,
-            },
-        )?;
+            }
+        })?;
         // A member without an effect or an observation is redundant.
-        let idle = members.iter().find(|index| place(index).is_none());
+        let idle = members.iter().find(|index| position_of(index).is_none());
         idle.map_or(Ok(()), |&index| Err(CertificateFault::NotNeeded { index }))
     }
 }
@@ -240,20 +241,20 @@ fn places(
 ) -> Result<Vec<usize>, CertificateFault> {
     // Operations are in order of their invocations, and so are their indexes.
     let find = |operations: &[Operation<'_>], index| operations.binary_search_by_key(&index, |op| op.index);
-    let mut places = Vec::with_capacity(members.len());
+    let mut positions = Vec::with_capacity(members.len());
     for &index in members {
-        let Ok(place) = find(object, index) else {
+        let Ok(position) = find(object, index) else {
             let is_other = find(all, index).is_ok();
             let (other, stranger) =
                 (CertificateFault::OtherKey { index }, CertificateFault::Stranger { index });
             return Err(if is_other { other } else { stranger });
         };
-        if places.contains(&place) {
+        if positions.contains(&position) {
             return Err(CertificateFault::Twice { index });
         }
-        places.push(place);
+        positions.push(position);
     }
-    if places.is_empty() { Err(CertificateFault::Empty) } else { Ok(places) }
+    if positions.is_empty() { Err(CertificateFault::Empty) } else { Ok(positions) }
 }
 
 /// Verifies a certificate of a register, and with `all_needed` also that it is minimal. `members` are positions in `object`, the

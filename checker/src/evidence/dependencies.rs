@@ -216,18 +216,19 @@ fn misses_its_own(member: &Operation<'_>, key: &Value) -> bool {
 /// Whether the members' reads have an element at two positions of a list. A reader's own append may end up later than the
 /// reader saw it, but not earlier.
 fn stand_twice(members: &[&Operation<'_>], key: &Value) -> bool {
-    let (mut places, mut own): (HashMap<&Value, usize>, Vec<(&Value, usize)>) = (HashMap::new(), Vec::new());
+    let (mut positions, mut own): (HashMap<&Value, usize>, Vec<(&Value, usize)>) =
+        (HashMap::new(), Vec::new());
     for (_, seen, mine) in members.iter().flat_map(|reader| answers(reader)).filter(|(of, ..)| *of == key) {
         let Some((skipped, shown)) = part(seen) else { continue };
         for (element, at) in shown.iter().zip(skipped..) {
             if mine.contains(&element) {
                 own.push((element, at));
-            } else if places.insert(element, at).is_some_and(|other| other != at) {
+            } else if positions.insert(element, at).is_some_and(|other| other != at) {
                 return true;
             }
         }
     }
-    own.iter().any(|(element, at)| places.get(element).is_some_and(|place| place < at))
+    own.iter().any(|(element, at)| positions.get(element).is_some_and(|position| position < at))
 }
 
 /// Whether two of the members' reads have different elements at one position of a list.
@@ -235,7 +236,7 @@ fn disagree(members: &[&Operation<'_>], key: &Value) -> bool {
     let mut at: HashMap<usize, &Value> = HashMap::new();
     let parts = members.iter().flat_map(|member| reads(member, key)).filter_map(part);
     let mut shown = parts.flat_map(|(skipped, shown)| shown.iter().zip(skipped..));
-    shown.any(|(element, place)| at.insert(place, element).is_some_and(|other| other != element))
+    shown.any(|(element, position)| at.insert(position, element).is_some_and(|other| other != element))
 }
 
 /// Whether a cycle with these edges fits the anomaly name `kind`, judging only by the kinds of the edges and their sequence.

@@ -75,21 +75,21 @@ fn without(original: &Operation<'_>, now: &Operation<'_>, facet: Facet) -> Optio
 /// new events, which include the changes of earlier findings. An exclusion that names no operation applies to all.
 pub(super) fn changes(operations: &[Operation<'_>], findings: &[&[Dropped]]) -> Vec<Vec<(usize, Rewritten)>> {
     let mut now: HashMap<usize, Rewritten> = HashMap::new();
-    let mut change = |place: usize, facet| {
-        let original = &operations[place];
-        let before = now.get(&place).cloned();
+    let mut change = |position: usize, facet| {
+        let original = &operations[position];
+        let before = now.get(&position).cloned();
         let before = before.as_ref().map_or(*original, |before| before.operation(original));
         let after = without(original, &before, facet)?;
-        now.insert(place, after.clone());
-        Some((place, after))
+        now.insert(position, after.clone());
+        Some((position, after))
     };
     let each = |dropped: &&[Dropped]| {
-        let places = dropped.iter().flat_map(|dropped| {
+        let positions = dropped.iter().flat_map(|dropped| {
             let named = dropped.op.map(|index| operations.binary_search_by_key(&index, |op| op.index));
             let all = if named.is_none() { 0..operations.len() } else { 0..0 };
-            named.into_iter().flatten().chain(all).map(|place| (place, dropped.facet))
+            named.into_iter().flatten().chain(all).map(|position| (position, dropped.facet))
         });
-        places.filter_map(|(place, facet)| change(place, facet)).collect()
+        positions.filter_map(|(position, facet)| change(position, facet)).collect()
     };
     findings.iter().map(each).collect()
 }

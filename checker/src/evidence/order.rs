@@ -66,8 +66,8 @@ pub enum OrderFault {
 pub fn replay(jobs: &[Job<RegisterOp>], order: &[JobId]) -> Result<(), OrderFault> {
     in_time(jobs, order)?;
     let mut state = ABSENT;
-    for &place in order {
-        let RegisterOp { need, set } = jobs[usize::from(place)].op;
+    for &id in order {
+        let RegisterOp { need, set } = jobs[usize::from(id)].op;
         let is_met = match need {
             Need::Any => true,
             Need::Is(value) => state == value,
@@ -75,7 +75,7 @@ pub fn replay(jobs: &[Job<RegisterOp>], order: &[JobId]) -> Result<(), OrderFaul
             Need::Never => false,
         };
         if !is_met {
-            return Err(OrderFault::Unexplained { name: name_of(place) });
+            return Err(OrderFault::Unexplained { name: name_of(id) });
         }
         state = set.unwrap_or(state);
     }
@@ -91,11 +91,11 @@ pub fn replay(jobs: &[Job<RegisterOp>], order: &[JobId]) -> Result<(), OrderFaul
 pub fn replay_with<M: Model>(model: &M, jobs: &[Job<M::Op>], order: &[JobId]) -> Result<(), OrderFault> {
     in_time(jobs, order)?;
     let mut states = HashSet::from([model.initial()]);
-    for &place in order {
-        let op = &jobs[usize::from(place)].op;
+    for &id in order {
+        let op = &jobs[usize::from(id)].op;
         states = states.iter().flat_map(|state| model.step(state, op)).collect();
         if states.is_empty() {
-            return Err(OrderFault::Unexplained { name: name_of(place) });
+            return Err(OrderFault::Unexplained { name: name_of(id) });
         }
     }
     Ok(())
@@ -116,16 +116,16 @@ pub fn explains(operations: &[Operation<'_>], order: &[u64]) -> Result<(), Order
         jobs.push(Job { op, call: Moment::of(operation.call), ret: end.map_or(END, Moment::of), must });
         names.push(operation.index);
     }
-    let places: HashMap<u64, JobId> = names.iter().copied().zip((0..).map(JobId::from)).collect();
-    let place = |name: &u64| places.get(name).copied().ok_or(OrderFault::Stranger { name: *name });
-    let order: Vec<JobId> = order.iter().map(place).collect::<Result<_, _>>()?;
-    let named = |place: u64| usize::try_from(place).ok().and_then(|place| names.get(place)).copied();
-    in_time(&jobs, &order).map_err(|fault| fault.renamed(|place| named(place).unwrap_or(place)))?;
+    let ids: HashMap<u64, JobId> = names.iter().copied().zip((0..).map(JobId::from)).collect();
+    let id_of = |name: &u64| ids.get(name).copied().ok_or(OrderFault::Stranger { name: *name });
+    let order: Vec<JobId> = order.iter().map(id_of).collect::<Result<_, _>>()?;
+    let named = |position: u64| usize::try_from(position).ok().and_then(|at| names.get(at)).copied();
+    in_time(&jobs, &order).map_err(|fault| fault.renamed(|position| named(position).unwrap_or(position)))?;
     let mut state = &Value::Null;
-    for &place in &order {
-        let Effect { need, sets } = jobs[usize::from(place)].op;
+    for &id in &order {
+        let Effect { need, sets } = jobs[usize::from(id)].op;
         if !need.is_met(state) {
-            return Err(OrderFault::Unexplained { name: names[usize::from(place)] });
+            return Err(OrderFault::Unexplained { name: names[usize::from(id)] });
         }
         state = sets.unwrap_or(state);
     }
@@ -141,13 +141,13 @@ fn name_of(job: JobId) -> u64 {
 fn in_time<O>(jobs: &[Job<O>], order: &[JobId]) -> Result<(), OrderFault> {
     let mut placed = vec![false; jobs.len()];
     let mut latest: Option<(Moment, JobId)> = None;
-    for &place in order {
-        let name = name_of(place);
-        let job = jobs.get(usize::from(place)).ok_or(OrderFault::Stranger { name })?;
-        if std::mem::replace(&mut placed[usize::from(place)], true) {
+    for &id in order {
+        let name = name_of(id);
+        let job = jobs.get(usize::from(id)).ok_or(OrderFault::Stranger { name })?;
+        if std::mem::replace(&mut placed[usize::from(id)], true) {
             return Err(OrderFault::Twice { name });
         }
-        latest = latest.max(Some((job.call, place)));
+        latest = latest.max(Some((job.call, id)));
         if let Some((call, after)) = latest
             && call > job.ret
         {
@@ -155,7 +155,7 @@ fn in_time<O>(jobs: &[Job<O>], order: &[JobId]) -> Result<(), OrderFault> {
         }
     }
     let left_out = jobs.iter().zip(&placed).position(|(job, &placed)| job.must && !placed);
-    left_out.map_or(Ok(()), |place| Err(OrderFault::Missing { name: place as u64 }))
+    left_out.map_or(Ok(()), |position| Err(OrderFault::Missing { name: position as u64 }))
 }
 
 impl OrderFault {
@@ -259,8 +259,8 @@ mod tests {
             .events();
         let operations = pair(&events).unwrap();
         let index: Vec<u64> = operations.iter().map(|operation| operation.index).collect();
-        let order = |places: &[usize]| {
-            let order: Vec<u64> = places.iter().map(|&place| index[place]).collect();
+        let order = |positions: &[usize]| {
+            let order: Vec<u64> = positions.iter().map(|&position| index[position]).collect();
             explains(&operations, &order)
         };
         assert_eq!(order(&[1, 0, 2, 3, 4]), Ok(()));

@@ -96,13 +96,13 @@ impl<'a, 'h> Narrator<'a, 'h> {
     /// Quotes a list, shortening a long one to the elements in `matter` and their neighbours: `[…, 3, 4, 5, 6, 7, …]`.
     /// If it contains none of them, its end is quoted.
     pub(crate) fn list(list: &[Value], matter: &[Value]) -> String {
-        let mut places: Vec<usize> = (0..list.len()).filter(|&at| matter.contains(&list[at])).collect();
-        places.truncate(SHORT_LIST);
-        if places.is_empty() {
-            places.push(list.len().saturating_sub(NEIGHBOURS));
+        let mut positions: Vec<usize> = (0..list.len()).filter(|&at| matter.contains(&list[at])).collect();
+        positions.truncate(SHORT_LIST);
+        if positions.is_empty() {
+            positions.push(list.len().saturating_sub(NEIGHBOURS));
         }
         let is_quoted = |at: usize| {
-            list.len() <= SHORT_LIST || places.iter().any(|place| place.abs_diff(at) <= NEIGHBOURS)
+            list.len() <= SHORT_LIST || positions.iter().any(|position| position.abs_diff(at) <= NEIGHBOURS)
         };
         let mut parts: Vec<Option<String>> = Vec::new();
         for (at, element) in list.iter().enumerate() {

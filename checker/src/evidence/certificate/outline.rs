@@ -23,9 +23,9 @@
 //! Example: members name 1 and 9, and non-members perform `cas` 1→2, 2→3, …, 8→9. The values 2 to 8 are one tree with root 2
 //! and foot 1, so the chain becomes two edges: from 1 to the tree, and from the tree to 9.
 //!
-//! A *place* is a node of this graph: a kept value, a tree or a pool.
+//! A *node* of this graph (`place` in names) is a kept value, a tree or a pool.
 //!
-//! With unique values, an outline has a few places per member however long the history is. Only the lists of timed writes
+//! With unique values, an outline has a few nodes per member however long the history is. Only the lists of timed writes
 //! are long, and they are sorted for fast lookup.
 
 use std::collections::HashMap;
@@ -51,10 +51,10 @@ pub(super) enum Node {
     Pool(Option<Symbol>),
 }
 
-/// An untimed write that leads to a place.
+/// An untimed write that leads to a node.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Edge {
-    /// The required previous place; none for a blind write.
+    /// The required previous node; none for a blind write.
     pub(super) from: Option<Node>,
     /// Its id among the resources that a search can use up.
     pub(super) id: u32,
@@ -67,7 +67,7 @@ pub(super) struct Edge {
 /// Timed writes that differ only in their intervals.
 #[derive(Debug)]
 pub(super) struct WriteGroup {
-    /// The required previous place; none for blind writes.
+    /// The required previous node; none for blind writes.
     pub(super) from: Option<Node>,
     /// The writes, sorted by the end of their intervals.
     pub(super) writes: Vec<Timed>,
@@ -102,11 +102,11 @@ pub(super) struct Member {
 pub(super) struct Outline {
     /// The members; none for one without an effect or an observation.
     pub(super) members: Vec<Option<Member>>,
-    /// The untimed writes that lead to each place.
+    /// The untimed writes that lead to each node.
     pub(super) steps: FxHashMap<Node, Vec<Edge>>,
-    /// The timed writes that lead to each place.
+    /// The timed writes that lead to each node.
     pub(super) families: FxHashMap<Node, Vec<WriteGroup>>,
-    /// All places, in a fixed order.
+    /// All nodes, in a fixed order.
     pub(super) places: Vec<Node>,
 }
 
@@ -129,8 +129,8 @@ impl Outline {
         // How many operations may have written each value.
         let mut writers: Vec<u32> = Vec::new();
         let mut kept_by_members = vec![ABSENT];
-        for (place, operation) in operations.iter().enumerate() {
-            let member = members.get(&place).copied();
+        for (position, operation) in operations.iter().enumerate() {
+            let member = members.get(&position).copied();
             let ret = operation.ret.filter(|_| operation.outcome() != Outcome::Info).unwrap_or(END);
             let call = operation.call;
             if let Some(Effect { need, sets: Some(new) }) = register_semantics::weakened(operation) {
@@ -255,7 +255,7 @@ impl Forest {
         (!self.kept[value as usize] && root != Self::NEVER).then_some(Node::Tree(root))
     }
 
-    /// The place that contains this value; none if the register can never have it.
+    /// The node that contains this value; none if the register can never have it.
     fn place(&self, value: Symbol) -> Option<Node> {
         if self.kept[value as usize] {
             return Some(Node::Value(value));
@@ -273,7 +273,7 @@ struct OutlineBuilder<'w> {
     timed: &'w [bool],
     steps: FxHashMap<Node, Vec<Edge>>,
     places: Vec<Node>,
-    /// The position in `steps` of the edge between two places.
+    /// The position in `steps` of the edge between two nodes.
     listed: FxHashMap<(Option<Node>, Node), usize>,
     families: FxHashMap<Node, Vec<WriteGroup>>,
     family_of: FxHashMap<(Option<Node>, Node), usize>,
@@ -322,8 +322,8 @@ impl<'w> OutlineBuilder<'w> {
             Vec::new()
         });
         if member.is_none() {
-            let place = *self.listed.entry((from, to)).or_insert(steps.len());
-            if let Some(step) = steps.get_mut(place) {
+            let position = *self.listed.entry((from, to)).or_insert(steps.len());
+            if let Some(step) = steps.get_mut(position) {
                 step.count += 1;
                 return;
             }

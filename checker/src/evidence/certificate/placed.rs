@@ -11,10 +11,10 @@ pub(super) struct Placed {
 }
 
 impl Placed {
-    /// A copy with `place` added.
-    pub(super) fn and(&self, place: usize) -> Self {
+    /// A copy with `position` added.
+    pub(super) fn and(&self, position: usize) -> Self {
         let mut all = self.clone();
-        all.further.push(place);
+        all.further.push(position);
         all.further.sort_unstable();
         while all.further.first() == Some(&all.first_open) {
             all.further.remove(0);
@@ -25,6 +25,6 @@ impl Placed {
 
     /// The positions below `all` that are not in the set, in ascending order.
     pub(super) fn open(&self, all: usize) -> impl Iterator<Item = usize> {
-        (self.first_open..all).filter(|place| !self.further.contains(place))
+        (self.first_open..all).filter(|position| !self.further.contains(position))
     }
 }

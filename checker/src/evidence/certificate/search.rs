@@ -2,7 +2,7 @@
 //!
 //! This is part of the verifier of linearizability counterexamples. The *members* are the counterexample's operations. All
 //! others are *weakened*: only their writes remain, as optional *weak* writes. A *timed* one keeps its interval, and a *blind*
-//! one has no condition. The `Outline` is a graph whose *places* are abstract values and whose *edges* are untimed weak writes.
+//! one has no condition. The `Outline` is a graph whose *nodes* are abstract values and whose *edges* are untimed weak writes.
 //!
 //! Members are placed one at a time. Before each, weak writes may establish the value that it needs.
 //!
@@ -13,7 +13,7 @@
 //!
 //! Paths are therefore built backwards from the needed value, until they reach the current value or a blind write. If the
 //! register holds 1 and a member reads 3, the search finds a weak `cas` 2→3, and then a weak `write` 2. Before a member that
-//! only rules out one value, any other place may be the goal.
+//! only rules out one value, any other node may be the goal.
 //!
 //! The moment of a partial linearization is its latest call, and the next operation must not have ended before it. Only
 //! members and timed writes have intervals. These optimisations lose no order:
@@ -24,7 +24,7 @@
 //!   used afterwards, the two can be swapped.
 //! - A blind write that ends before the next member's call is of no use after that member. So it is as good as any other
 //!   path to its value.
-//! - Visited states are cached: the placed members, the current place, the moment, and the used writes.
+//! - Visited states are cached: the placed members, the current node, the moment, and the used writes.
 
 use std::collections::HashSet;
 use std::rc::Rc;
@@ -116,10 +116,10 @@ impl Search<'_> {
                     let Some(member) = self.outline.members[at] else { continue };
                     for way in self.ways_to_meet(member, &here, deadline)?.into_iter().rev() {
                         let now = way.now.max(member.call);
-                        let place = member.set.map_or(way.place, Node::Value);
+                        let node = member.set.map_or(way.place, Node::Value);
                         open.push(Next::Here(State {
                             placed: way.placed.and(at),
-                            place,
+                            place: node,
                             now,
                             used: way.used,
                         }));
@@ -154,9 +154,9 @@ impl Search<'_> {
             ways.push(journey.here.clone());
         }
         let outline = self.outline;
-        for &place in &outline.places {
-            if place != Node::Value(value) && place != journey.here.place {
-                ways.extend(self.ways(place, journey)?);
+        for &node in &outline.places {
+            if node != Node::Value(value) && node != journey.here.place {
+                ways.extend(self.ways(node, journey)?);
             }
         }
         Ok(ways)
@@ -213,7 +213,7 @@ impl Search<'_> {
     ) -> Result<Vec<State>, Exhausted> {
         match from {
             None => Ok(vec![journey.here.clone()]),
-            Some(place) => self.ways(place, journey),
+            Some(node) => self.ways(node, journey),
         }
     }
 
@@ -265,11 +265,11 @@ impl Search<'_> {
     fn is_free(&mut self, goal: Node, here: Node) -> Result<bool, Exhausted> {
         let mut seen = HashSet::from([goal]);
         let mut open = vec![goal];
-        while let Some(place) = open.pop() {
-            if place == here {
+        while let Some(node) = open.pop() {
+            if node == here {
                 return Ok(true);
             }
-            for step in self.outline.steps.get(&place).into_iter().flatten() {
+            for step in self.outline.steps.get(&node).into_iter().flatten() {
                 spend(self.steps)?;
                 match step.from {
                     _ if !self.is_plentiful(step) || step.member.is_some() => {}
@@ -308,6 +308,6 @@ struct PathSearch<'a> {
     call: usize,
     /// The path must be complete by this moment.
     deadline: usize,
-    /// The later places on the path.
+    /// The later nodes on the path.
     through: Vec<Node>,
 }

@@ -49,21 +49,21 @@ impl<'h> ListPositions<'h> {
             *returned = completed.min(*returned);
         }
         self.length = self.length.max(skipped + shown.len());
-        for (element, place) in shown.iter().zip(skipped..) {
+        for (element, position) in shown.iter().zip(skipped..) {
             // For a duplicate element, the first position counts.
-            self.of.entry(element).and_modify(|first| *first = place.min(*first)).or_insert(place);
-            if *self.known.entry(place).or_insert(element) != element {
-                self.disputed.insert(place);
+            self.of.entry(element).and_modify(|first| *first = position.min(*first)).or_insert(position);
+            if *self.known.entry(position).or_insert(element) != element {
+                self.disputed.insert(position);
             }
         }
-        for (pair, place) in shown.windows(2).zip(skipped + 1..) {
-            let previous = self.previous.entry((place, &pair[1])).or_insert(Some(&pair[0]));
+        for (pair, position) in shown.windows(2).zip(skipped + 1..) {
+            let previous = self.previous.entry((position, &pair[1])).or_insert(Some(&pair[0]));
             *previous = previous.filter(|&previous| *previous == pair[0]);
         }
     }
 
-    /// Whether the list with the tail `shown`, after `skipped` elements, may have `value` at `place`, where other reads show it.
-    /// `began` is the position in the history at which the append of `value` was invoked.
+    /// Whether the list with the tail `shown`, after `skipped` elements, may have `value` at `position`, where other reads show
+    /// it. `began` is the position in the history at which the append of `value` was invoked.
     ///
     /// The list is reconstructed backwards from overlapping reads. Where no read reaches further back, the value may be
     /// there only if its append began before the first read of that tail completed.
@@ -71,11 +71,11 @@ impl<'h> ListPositions<'h> {
         &self,
         (skipped, shown): (usize, &[Value]),
         value: &Value,
-        place: usize,
+        position: usize,
         began: usize,
     ) -> bool {
         let Some(mut element) = shown.first() else { return true };
-        for at in (place + 1..=skipped).rev() {
+        for at in (position + 1..=skipped).rev() {
             match self.previous.get(&(at, element)) {
                 Some(&Some(previous)) if previous != value => element = previous,
                 Some(_) => return true,
@@ -157,8 +157,8 @@ impl<'a, 'h> TransactionIndex<'a, 'h> {
     }
 
     pub(super) fn find(&self, index: u64) -> Result<&Operation<'h>, CertificateFault> {
-        let place = self.operations.partition_point(|operation| operation.index < index);
-        let found = self.operations.get(place).filter(|operation| operation.index == index);
+        let position = self.operations.partition_point(|operation| operation.index < index);
+        let found = self.operations.get(position).filter(|operation| operation.index == index);
         found.ok_or(CertificateFault::Stranger { index })
     }
 
@@ -182,25 +182,25 @@ impl<'a, 'h> TransactionIndex<'a, 'h> {
 
     /// The positions of the elements of the list at `key`, as committed reads show them. `None` if every read returns it whole.
     fn places(&self, key: &Value) -> Option<&ListPositions<'h>> {
-        let places = self.places.get_or_init(|| {
-            let mut places: HashMap<&Value, ListPositions<'_>> = HashMap::new();
+        let by_key = self.places.get_or_init(|| {
+            let mut by_key: HashMap<&Value, ListPositions<'_>> = HashMap::new();
             for (key, seen, _) in self.operations.iter().flat_map(answers) {
                 if part(seen).is_some_and(|(skipped, _)| skipped > 0) {
-                    places.entry(key).or_default();
+                    by_key.entry(key).or_default();
                 }
             }
-            if places.is_empty() {
-                return places;
+            if by_key.is_empty() {
+                return by_key;
             }
             let is_ok = |operation: &Operation<'h>| operation.outcome() == Outcome::Ok;
             for operation in self.operations {
                 let mut answers = answers(operation);
-                answers.retain(|(key, ..)| places.contains_key(key));
+                answers.retain(|(key, ..)| by_key.contains_key(key));
                 if answers.is_empty() || !(is_ok(operation) || self.is_read_by(operation, &is_ok)) {
                     continue;
                 }
                 for (key, seen, own) in answers {
-                    let Some((places, (skipped, shown))) = places.get_mut(key).zip(part(seen)) else {
+                    let Some((positions, (skipped, shown))) = by_key.get_mut(key).zip(part(seen)) else {
                         continue;
                     };
                     // The reader's own appends may commit at other positions. A read that misses them is wrong anyway.
@@ -212,24 +212,24 @@ impl<'a, 'h> TransactionIndex<'a, 'h> {
                         continue;
                     }
                     let completed = operation.ret.filter(|_| is_ok(operation));
-                    places.add(skipped, others.0, completed.unwrap_or(usize::MAX));
+                    positions.add(skipped, others.0, completed.unwrap_or(usize::MAX));
                 }
             }
-            places
+            by_key
         });
-        places.get(key)
+        by_key.get(key)
     }
 
     /// The lowest position at which any read of `key` shows `value`, for use with a read that returns the tail `shown` after
     /// `skipped` elements. `None` if that read skips nothing, no read shows the value, or its list has another element there.
     fn elsewhere(&self, key: &Value, skipped: usize, shown: &[Value], value: &Value) -> Option<usize> {
-        let places = self.places(key).filter(|_| skipped > 0)?;
-        let place = *places.of.get(value)?;
-        if place >= skipped + shown.len() || !places.disputed.contains(&place) {
-            return Some(place);
+        let positions = self.places(key).filter(|_| skipped > 0)?;
+        let position = *positions.of.get(value)?;
+        if position >= skipped + shown.len() || !positions.disputed.contains(&position) {
+            return Some(position);
         }
         let began = self.writers(key, value).first().map_or(0, |&writer| self.operations[writer].call);
-        places.may_have((skipped, shown), value, place, began).then_some(place)
+        positions.may_have((skipped, shown), value, position, began).then_some(position)
     }
 
     /// Whether the list `seen` has the element `value`, or the register `seen` equals it. `None` if the reads do not
@@ -239,10 +239,12 @@ impl<'a, 'h> TransactionIndex<'a, 'h> {
         if shown.contains(value) || skipped == 0 {
             return Some(shown.contains(value));
         }
-        let places = self.places(key)?;
-        match places.of.get(value) {
-            Some(_) => Some(self.elsewhere(key, skipped, shown, value).is_some_and(|place| place < skipped)),
-            None => places.are_known_before(skipped).then_some(false),
+        let positions = self.places(key)?;
+        match positions.of.get(value) {
+            Some(_) => {
+                Some(self.elsewhere(key, skipped, shown, value).is_some_and(|position| position < skipped))
+            }
+            None => positions.are_known_before(skipped).then_some(false),
         }
     }
 
@@ -268,7 +270,7 @@ impl<'a, 'h> TransactionIndex<'a, 'h> {
         let is_whole = part(seen).is_some_and(|(skipped, _)| skipped == 0);
         self.place(key, seen, one).is_some_and(|one| match self.place(key, seen, other) {
             Some(other) => one < other,
-            None => is_whole || self.places(key).is_some_and(|places| places.are_known_before(one)),
+            None => is_whole || self.places(key).is_some_and(|positions| positions.are_known_before(one)),
         })
     }
 
@@ -297,7 +299,7 @@ impl<'a, 'h> TransactionIndex<'a, 'h> {
             let others = |(skipped, shown): (usize, &[Value])| {
                 skipped + shown.iter().filter(|element| !mine.contains(element)).count()
             };
-            self.place(key, seen, value).is_some_and(|place| part(seen).map(others) == Some(place + 1))
+            self.place(key, seen, value).is_some_and(|at| part(seen).map(others) == Some(at + 1))
         };
         answers(reader).iter().filter(|(of, ..)| *of == key).any(|(_, seen, mine)| {
             own.windows(2).any(|pair| {

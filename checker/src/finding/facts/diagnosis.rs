@@ -153,15 +153,15 @@ impl DiagnosisFacts {
     }
 
     fn about_read(&self, text: &Narrator<'_, '_>, anomaly: &Anomaly) -> Option<String> {
-        let omitted = |read: &Op, key: &Value, place: &str| {
+        let omitted = |read: &Op, key: &Value, location: &str| {
             let omitted =
                 format!("A strongly consistent {} did not return {}", text.call(*read), named_value(key));
             let others = anomaly.ops.iter().map(|index| Op::Index(*index)).filter(|op| op != read);
             let others: Vec<String> = others.map(|op| text.clause(op)).collect();
             if anomaly.key.is_none() || others.is_empty() {
-                return format!("{omitted} {place}, although the item existed.");
+                return format!("{omitted} {location}, although the item existed.");
             }
-            format!("{omitted} {place}, and no delete explains that. {}.", capitalised(&listed(&others)))
+            format!("{omitted} {location}, and no delete explains that. {}.", capitalised(&listed(&others)))
         };
         Some(match self {
             Self::TornItem { read, observed } => format!(

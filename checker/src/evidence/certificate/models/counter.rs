@@ -279,8 +279,8 @@ impl<'a> Additions<'a> {
         let (ending, lasting) = self.all.split_at(self.ending);
         let first = self.last_end.partition_point(|&end| end < from);
         let until = |jobs: &[&Job<Count>]| jobs.partition_point(|job| job.call <= to);
-        let places = (first..until(ending)).chain(self.ending..self.ending + until(lasting));
-        let numbered = places.map(|at| (u32::try_from(at).unwrap_or(u32::MAX), self.all[at]));
+        let positions = (first..until(ending)).chain(self.ending..self.ending + until(lasting));
+        let numbered = positions.map(|at| (u32::try_from(at).unwrap_or(u32::MAX), self.all[at]));
         numbered.filter(move |(_, job)| job.ret >= from)
     }
 

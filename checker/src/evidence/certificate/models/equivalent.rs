@@ -38,14 +38,14 @@ pub(super) struct Taken {
 
 /// Groups operations by effect. An operation's id is its position in `jobs`.
 pub(super) fn sorted<'j, O: Hash + Eq>(jobs: &[&'j Job<O>]) -> Vec<(&'j O, EquivalenceClass)> {
-    let mut places: HashMap<&O, usize> = HashMap::new();
+    let mut positions: HashMap<&O, usize> = HashMap::new();
     let mut sorts: Vec<(&O, Vec<Weak>)> = Vec::new();
     for (id, job) in (0..).zip(jobs) {
-        let place = *places.entry(&job.op).or_insert(sorts.len());
-        if place == sorts.len() {
+        let position = *positions.entry(&job.op).or_insert(sorts.len());
+        if position == sorts.len() {
             sorts.push((&job.op, Vec::new()));
         }
-        sorts[place].1.push(Weak { ret: job.ret, call: job.call, id });
+        sorts[position].1.push(Weak { ret: job.ret, call: job.call, id });
     }
     sorts.into_iter().map(|(op, all)| (op, EquivalenceClass::new(all))).collect()
 }

@@ -64,10 +64,9 @@ impl<M: Model> Search<'_, M> {
             // An operation called after the first one ended cannot end before it.
             let rivals = left().take_while(|&at| self.musts[at].call <= self.musts[first].ret);
             let deadline = rivals.map(|at| self.musts[at].ret).fold(self.musts[first].ret, Moment::min);
-            let place = (here.placed.clone(), here.state.clone());
+            let key = (here.placed.clone(), here.state.clone());
             if here.now > deadline
-                || !tried
-                    .is_new(place, [here.now, Moment::START], &here.used, |id| self.is_over(id, here.now))
+                || !tried.is_new(key, [here.now, Moment::START], &here.used, |id| self.is_over(id, here.now))
             {
                 continue;
             }

@@ -216,8 +216,8 @@ impl Search<'_> {
                 continue;
             }
             let Some(front) = first_end(&self.leaving, &here.left) else { return Ok(true) };
-            let (place, moments) = ((here.entered.clone(), here.left.clone()), [here.back, here.front]);
-            let is_new = tried.is_new(place, moments, &here.used, |id| self.is_over(id, &here));
+            let (key, moments) = ((here.entered.clone(), here.left.clone()), [here.back, here.front]);
+            let is_new = tried.is_new(key, moments, &here.used, |id| self.is_over(id, &here));
             if here.front > front || !is_new {
                 continue;
             }

@@ -203,9 +203,9 @@ impl Search<'_> {
             }
             let left = || here.placed.open(self.musts.len());
             let Some(deadline) = left().map(|at| self.musts[at].ret).min() else { return Ok(true) };
-            let place = (here.placed.clone(), here.inside.clone(), here.taken.clone(), here.takers);
+            let key = (here.placed.clone(), here.inside.clone(), here.taken.clone(), here.takers);
             let is_over = |id: u32| self.ends[id as usize] < here.emptied;
-            if here.now > deadline || !tried.is_new(place, [here.now, here.emptied], &here.used, is_over) {
+            if here.now > deadline || !tried.is_new(key, [here.now, here.emptied], &here.used, is_over) {
                 continue;
             }
             let mut next: Vec<usize> = left().take_while(|&at| self.musts[at].call <= deadline).collect();

@@ -34,16 +34,16 @@ impl<P> Default for Visited<P> {
 }
 
 impl<P: Hash + Eq> Visited<P> {
-    /// Records a visit to the state `place` and returns true, unless an earlier visit dominates it. That visit must be no later
+    /// Records a visit to `state` and returns true, unless an earlier visit dominates it. That visit must be no later
     /// in either of the `moments`, and have used no operation outside `used`, except those that have ended (`is_over`).
     pub(super) fn is_new(
         &mut self,
-        place: P,
+        state: P,
         moments: [Moment; 2],
         used: &Used,
         is_over: impl Fn(u32) -> bool,
     ) -> bool {
-        let before = self.places.entry(place).or_default();
+        let before = self.places.entry(state).or_default();
         let is_better = |(then, spent): &([Moment; 2], Used)| {
             then[0] <= moments[0]
                 && then[1] <= moments[1]
