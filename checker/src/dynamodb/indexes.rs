@@ -283,7 +283,7 @@ impl Check for Indexes {
         let local =
             history.operations().iter().filter(is_successful).filter(|read| read.via() == Some(LOCAL_INDEX));
         let reads: Vec<_> = local.filter_map(IndexRead::new).collect();
-        let mut places: BTreeMap<String, Vec<_>> = BTreeMap::new();
+        let mut by_kind: BTreeMap<String, Vec<_>> = BTreeMap::new();
         for read in &reads {
             for (key, values) in &read.entries {
                 let Some((versions, value)) = table.0.get(*key).zip(values[0].as_i64()) else { continue };
@@ -295,11 +295,11 @@ impl Check for Indexes {
                 {
                     let comparison =
                         Comparison { read, requirement: Requirement::Acknowledged, key, versions };
-                    places.entry(format!("{kind}{suffix}")).or_default().push((comparison, entry));
+                    by_kind.entry(format!("{kind}{suffix}")).or_default().push((comparison, entry));
                 }
             }
         }
-        let kinds = places.iter().map(|(name, places)| Sampled::of(name, places, plan)).collect();
+        let kinds = by_kind.iter().map(|(name, mutations)| Sampled::of(name, mutations, plan)).collect();
         let kinds = tallies(kinds, plan, |(comparison, entry)| {
             let Comparison { read, key, versions, .. } = *comparison;
             let phantom = entry.as_ref().and_then(|value| entries::phantom(read, key, Some(versions), value));

@@ -201,15 +201,15 @@ impl Check for Stream {
         };
         let mut items = log.by_item();
         items.retain(|(writes, records)| !is_violated(writes, records));
-        let places = [(LOST_STREAM_RECORD, 0), (DUPLICATE_STREAM_RECORD, 0), (REORDERED_STREAM_RECORD, 1)]
+        let by_kind = [(LOST_STREAM_RECORD, 0), (DUPLICATE_STREAM_RECORD, 0), (REORDERED_STREAM_RECORD, 1)]
             .map(|(kind, first)| {
-                let places =
+                let mutations =
                     items.iter().flat_map(|item| (first..item.1.len()).map(move |at| (kind, item, at)));
-                let mut places: Vec<_> = places.collect();
-                places.index_sort_by_key(|(_, (_, records), at)| records[*at].poll.call);
-                (kind, places)
+                let mut mutations: Vec<_> = mutations.collect();
+                mutations.index_sort_by_key(|(_, (_, records), at)| records[*at].poll.call);
+                (kind, mutations)
             });
-        let kinds = places.iter().map(|(kind, places)| Sampled::of(kind, places, plan)).collect();
+        let kinds = by_kind.iter().map(|(kind, mutations)| Sampled::of(kind, mutations, plan)).collect();
         let kinds = tallies(kinds, plan, |&&(kind, (writes, records), at)| {
             let mut records = records.clone();
             match kind {

@@ -36,8 +36,8 @@ impl Search<'_, '_> {
     fn place(&mut self, rest: &[usize], write: Option<usize>) -> Result<Option<Rest>, OutOfSteps> {
         *self.steps = self.steps.checked_sub(rest.len() as u64).ok_or(OutOfSteps)?;
         let accesses = self.accesses;
-        let places = rest.iter().copied().filter(|&at| Some(at) != write);
-        let others = places.clone().map(|at| &accesses[at]);
+        let indexes = rest.iter().copied().filter(|&at| Some(at) != write);
+        let others = indexes.clone().map(|at| &accesses[at]);
 
         // All that preceded the write in its region must be placed first.
         let write = write.map(|at| &accesses[at]);
@@ -52,7 +52,7 @@ impl Search<'_, '_> {
         let value = write.map_or(&Value::Null, |write| write.value);
         let since = write.map_or(0, |write| write.call);
         let limits = first_completions(others.filter(|other| !shows(other, value, since)));
-        let left: Rest = places
+        let left: Rest = indexes
             .filter(|&at| !shows(&accesses[at], value, since) || begins_after(&accesses[at], &limits))
             .collect();
 

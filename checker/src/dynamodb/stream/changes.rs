@@ -234,9 +234,9 @@ impl<'h> Writes<'h> {
                     .filter(|early| **early < at)
                     .map(|early| (*early, Evidence::OldImage))
             };
-            if let Some((place, evidence)) = early {
-                moved.extend([place, at]);
-                let first = &matched[place];
+            if let Some((early_at, evidence)) = early {
+                moved.extend([early_at, at]);
+                let first = &matched[early_at];
                 let proof = [first.write, &first.delivery.poll, late.write, &late.delivery.poll];
                 let ((early_write, early), (late_write, late)) = (first.facts(), late.facts());
                 let facts = StreamFacts::RecordsOutOfOrder { early, early_write, late, late_write, evidence };

@@ -37,7 +37,7 @@ pub(super) fn add(Finished { report, summands, .. }: &mut Finished, more: &mut F
 /// whose pair of regions is `name`.
 fn part_of<'v>(value: &'v mut Value, name: &str) -> &'v mut Value {
     match value.as_array().and_then(|rows| rows.iter().position(|row| pair_of_regions(row) == name)) {
-        Some(place) => &mut value[place],
+        Some(index) => &mut value[index],
         None => &mut value[name],
     }
 }

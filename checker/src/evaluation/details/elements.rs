@@ -128,14 +128,14 @@ fn entries<'h>(case: FindingInHistory<'_, 'h>, read: &Operation<'h>) -> Option<V
         writes.map(|op| (op.argument(), Some(*op))).chain(returned(read)?.iter().map(|one| (one, None)));
 
     let mut entries = Vec::new();
-    let mut places = HashMap::new();
+    let mut indexes = HashMap::new();
     for (value, write) in mentions {
-        let place = *places.entry(value).or_insert_with(|| {
+        let index = *indexes.entry(value).or_insert_with(|| {
             entries.push(Entry { value, writes: Vec::new(), expected: Presence::Either, count: 0 });
             entries.len() - 1
         });
-        entries[place].writes.extend(write);
-        entries[place].count += usize::from(write.is_none());
+        entries[index].writes.extend(write);
+        entries[index].count += usize::from(write.is_none());
     }
     for entry in &mut entries {
         entry.expected = entry.presence(case, read);
@@ -228,21 +228,21 @@ fn excuse(
 /// The rows of the table: the element at `at`, its neighbours, and the nearest correct element on each side, which
 /// shows where a run of wrong ones ends. The other elements are summarised.
 fn rows(entries: &[Entry<'_>], at: usize) -> Vec<ElementRow> {
-    let is_right = |place: &usize| entries[*place].mismatch().is_none();
-    let mut places: BTreeSet<usize> = (at.saturating_sub(1)..entries.len().min(at + 2)).collect();
-    places.extend((0..at).rev().find(is_right));
-    places.extend((at..entries.len()).find(is_right));
+    let is_right = |index: &usize| entries[*index].mismatch().is_none();
+    let mut indexes: BTreeSet<usize> = (at.saturating_sub(1)..entries.len().min(at + 2)).collect();
+    indexes.extend((0..at).rev().find(is_right));
+    indexes.extend((at..entries.len()).find(is_right));
 
     let mut rows = Vec::new();
     let mut from = 0;
-    for place in places.into_iter().chain([entries.len()]) {
-        let all: Vec<Mismatch> = entries[from..place].iter().filter_map(Entry::mismatch).collect();
+    for index in indexes.into_iter().chain([entries.len()]) {
+        let all: Vec<Mismatch> = entries[from..index].iter().filter_map(Entry::mismatch).collect();
         let mismatch = all.first().copied().filter(|first| all.iter().all(|other| other == first));
-        if place > from {
-            rows.push(ElementRow::Omitted { right: place - from - all.len(), wrong: all.len(), mismatch });
+        if index > from {
+            rows.push(ElementRow::Omitted { right: index - from - all.len(), wrong: all.len(), mismatch });
         }
-        rows.extend(entries.get(place).map(|entry| ElementRow::Listed(entry.element())));
-        from = place + 1;
+        rows.extend(entries.get(index).map(|entry| ElementRow::Listed(entry.element())));
+        from = index + 1;
     }
     rows
 }
