@@ -1,6 +1,6 @@
 //! The result of an audit: `audit.json`, and the same as an HTML report and as text.
 //!
-//! A guarantee is identified by the name of its workload.
+//! An *audit* tests DynamoDB's documented guarantees, each with one workload, whose name identifies the guarantee.
 
 use std::collections::BTreeMap;
 

@@ -1,5 +1,8 @@
 //! The differences between two runs, suites or audits (`docs/guides/performance.md#comparing-results`).
 //!
+//! A is the baseline, and B the candidate. A *row* is one named test of a suite or audit, with its runs. A *figure* is a measured
+//! quantity such as `read.p99`.
+//!
 //! `input` reads each side as rows of runs; a single run is a suite of one. `anomalies`, `figures` and `settings` compare
 //! them, `interval` holds the statistics, and this module decides the verdict.
 //!
@@ -30,10 +33,11 @@ use input::{Input, Row};
 const OTHER_PLANNERS: &str = "Where only one side ran scenarios, only anomalies and healthy figures are compared. \
                               To compare the others, give both sides the same --plan.";
 
-/// A row in A and in B.
+/// The rows of one name in A and in B. `None` for a side that lacks it.
 type Pair<'r> = (Option<&'r Row>, Option<&'r Row>);
 
-/// Compares the baseline `a` with the candidate `b`.
+/// Compares the results at `b`, the candidate, with those at `a`, the baseline. The verdict is `violation` if B regressed,
+/// `unknown` if a figure is inconclusive, `vacuous` if too little could be compared, and otherwise `pass`.
 ///
 /// # Errors
 /// [`InputError`] when a side cannot be read, or the two are of different kinds.
@@ -94,7 +98,8 @@ fn row_side(row: &Row) -> RowSide {
     }
 }
 
-/// Why B is worse than A.
+/// The reasons why B is worse than A: broken guarantees, new anomalies that are not allowed, newly missed objectives or
+/// violations, and regressed figures. Rows whose workloads differ are skipped.
 fn regressions(comparison: &Comparison, pairs: &[Pair<'_>]) -> Vec<String> {
     let broken = comparison.guarantees.iter().filter(|change| change.status == GuaranteeStatus::Regression);
     let mut reasons: Vec<String> = broken.map(|change| format!("guarantee {}", change.describe())).collect();
@@ -125,7 +130,7 @@ fn summary(row: &RowComparison, outcome: Outcome) -> Option<String> {
     })
 }
 
-/// A clause to append if more of B's runs than of A's had a busy machine, or else an empty string. It changes no outcome.
+/// A clause that counts each side's runs on a busy machine, if B has more of them than A. Otherwise an empty string.
 fn competition((a, b): Pair<'_>) -> String {
     let runs = |row: &Row| row.runs.iter().filter(|run| run.competition().is_some()).count();
     match [a, b].map(|row| row.map_or(0, runs)) {
@@ -134,7 +139,8 @@ fn competition((a, b): Pair<'_>) -> String {
     }
 }
 
-/// Why B may be worse than A by more than the threshold, in the rows without a regressed figure.
+/// The reasons why the comparison is undecided: one for each row that has an inconclusive figure and no regressed one, with
+/// advice on what could decide it.
 fn doubts(comparison: &Comparison, pairs: &[Pair<'_>]) -> Vec<String> {
     let doubt = |(row, pair): (&RowComparison, &Pair<'_>)| {
         let has_regressed = row.figures.iter().any(|figure| figure.outcome == Outcome::Regression);
@@ -188,7 +194,8 @@ fn gaps(comparison: &Comparison, pairs: &[Pair<'_>]) -> Vec<String> {
     reasons
 }
 
-/// A clause to append, which says why the first excluded run has no comparable figures. Runs of B are preferred.
+/// A clause that names the first run whose figures were excluded from the comparison, and says why. Runs of B are preferred.
+/// Empty if none was excluded.
 fn exclusion(pairs: &[Pair<'_>]) -> String {
     let of = |letter: &str, row: Option<&Row>| {
         row?.runs

@@ -36,21 +36,21 @@ use crate::verdict::{Expectations, FailureReason, OpCounts, Results, RunEnd, Ver
 #[deprecated(note = "use `ReadHistory`")]
 pub type History = ReadHistory;
 
-/// A suite's results as a text table.
+/// A suite's text summary, without its verdict, as one string.
 #[deprecated(note = "use `lines`")]
 #[must_use]
 pub fn text(suite: &SuiteFile) -> String {
     lines(suite).join("\n")
 }
 
-/// The lines that follow a suite's verdict.
+/// The lines of a suite's text summary, which standard output shows after the verdict.
 #[must_use]
 pub fn lines(suite: &SuiteFile) -> Vec<String> {
     Summary::of_suite(suite, &SuiteRuns::default()).lines(Layout::default())
 }
 
 impl Audit {
-    /// `summary.md`, given the suite that this audit evaluates.
+    /// The audit's Markdown summary, as in `summary.md`. `suite` is ignored.
     #[must_use]
     #[expect(unused_variables, reason = "the signature is released")]
     pub fn summary(&self, suite: &SuiteFile) -> String {
@@ -180,23 +180,24 @@ impl Judgement {
 }
 
 impl Results {
-    /// Decides the verdict. `admits(parent, child)` is the catalogue of anomalies.
+    /// Decides the verdict of `input`, and returns it with the checks' results. `admits(parent, child)` says whether allowing the
+    /// anomaly `parent` also allows `child`.
     #[must_use]
     pub fn new(input: &Judgement, admits: &dyn Fn(&str, &str) -> bool) -> Self {
         Self::decide(&input.into(), admits)
     }
 }
 
-/// Decides the verdict, and returns it with its reasons, which are empty for `pass`. `admits(parent, child)` is the
-/// catalogue of anomalies.
+/// Decides the verdict, and returns it with its reasons, which are empty for `pass`. `admits(parent, child)` says whether
+/// allowing the anomaly `parent` also allows `child`.
 #[must_use]
 pub fn judge(input: &Judgement, admits: &dyn Fn(&str, &str) -> bool) -> (Verdict, Vec<String>) {
     let results = Results::new(input, admits);
     (results.verdict, results.reasons)
 }
 
-/// The verdicts that also apply, but that the one from [`judge`] outranks. A caller that expects or only measures a
-/// violation must still see a defect of growler.
+/// The verdicts that also apply, but that the one from [`judge`] outranks. A caller that expects or only measures a violation
+/// must still see a defect of growler. `admits(parent, child)` says whether allowing the anomaly `parent` also allows `child`.
 #[must_use]
 pub fn outranked(input: &Judgement, admits: &dyn Fn(&str, &str) -> bool) -> Vec<Verdict> {
     Results::new(input, admits).also
@@ -214,7 +215,8 @@ impl Assessment {
 }
 
 impl Expectations {
-    /// Stops requiring the expected anomalies, because they may be in the part that could not be decided.
+    /// Turns the expected anomalies (`--expect`) into allowed ones (`--allow`), so that they need not occur. It is for a history
+    /// that could be checked only in part.
     #[doc(hidden)]
     pub fn relax(&mut self) {
         self.allow.append(&mut self.expect);
@@ -222,7 +224,7 @@ impl Expectations {
 }
 
 impl AuditFile {
-    /// One line for each guarantee.
+    /// One aligned line for each guarantee, with its statement, its result and the evidence.
     #[must_use]
     pub fn lines(&self) -> Vec<String> {
         let width = self.promises.iter().map(|row| row.promise.chars().count()).max().unwrap_or(0);

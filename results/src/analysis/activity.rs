@@ -10,6 +10,7 @@ use crate::history::expected_rejections::ExpectedRejections;
 use crate::plan::PlanFile;
 use crate::series::{FunctionCounts, Series, SeriesSum, bucket_for, count_by_function, series};
 
+/// A run's operations, summarized over time, by node and partition, and by function.
 pub(crate) struct Activity {
     pub(crate) series: Series,
     pub(crate) availability: Availability,
@@ -18,6 +19,8 @@ pub(crate) struct Activity {
 }
 
 impl Activity {
+    /// Summarizes a run of length `run_ns`. `disturbed` has the periods of faults and recoveries, in ns since the run began. The
+    /// availability ignores clients that were deliberately pinned to one node.
     pub(crate) fn of(contents: &Contents<'_>, disturbed: &[(u64, u64)], run_ns: u64) -> Self {
         let expected = contents.test.as_ref().map(|test| ExpectedRejections::of(test, &PlanFile::default()));
         let expected = expected.unwrap_or_default();

@@ -1,9 +1,9 @@
 //! Error-free seconds: the fraction of seconds in which a node or partition served every operation. The figure
 //! `availability`, a fraction of requests, is in [`crate::analysis::performance`].
 //!
-//! Seconds are counted instead of operations, because a part that fails gets fewer requests. A second is *asked* if an
-//! operation on the part began, ran or ended in it, and *refused* if one of those was not served. Seconds without operations
-//! are ignored.
+//! A *part* is a node or a partition. Seconds are counted instead of operations, because a part that fails gets fewer requests. A
+//! second is *asked* if an operation on the part began, ran or ended in it, and *refused* if one of those was not served. Seconds
+//! without operations are ignored.
 //!
 //! A second fraction covers only the *calm* seconds, outside faults and their recoveries. It ignores operations that overlap
 //! those.
@@ -28,7 +28,8 @@ use growler_checker::history::Operation;
 
 const SECOND: u64 = 1_000_000_000;
 
-/// The approximate limit on the slices of all nodes together, and of all partitions.
+/// The approximate limit on the number of time slices, summed over all nodes or over all partitions. A slice is one second long
+/// unless that would exceed the limit.
 const SLICES_MAX: u64 = 1 << 21;
 
 /// The availability of nodes and partitions.
@@ -99,8 +100,9 @@ impl Share {
     }
 }
 
-/// When a fault was active or the system was recovering from one: disjoint, ordered windows, in ns since the run began. If
-/// no recovery was measured, the window ends with the heal.
+/// The periods in which a fault was active or the system was recovering from one, as disjoint, ordered `(start, end)` pairs in ns
+/// since the run began. A fault that was never healed lasts until `run_ns`. If no recovery was measured, the period ends with the
+/// heal.
 #[must_use]
 pub fn disturbances(plan: &PlanFile, timings: &Timings, run_ns: u64) -> Vec<(u64, u64)> {
     // A fault's window opens when its injection is complete, but requests fail from the moment that it begins.
@@ -148,7 +150,8 @@ fn requests<'o, 'h>(operations: &'o [Operation<'h>]) -> impl Iterator<Item = &'o
 }
 
 impl<'d> AvailabilitySum<'d> {
-    /// `sample` is used to estimate the number of nodes and partitions, which sets the length of a slice.
+    /// Starts an empty count for a run of length `run_ns`, whose faults and recoveries cover the periods `disturbed`. `sample` is
+    /// not counted: it only gives the number of nodes and partitions, which sets the length of a slice.
     pub(super) fn new(sample: &[Operation<'_>], disturbed: &'d [(u64, u64)], run_ns: u64) -> Self {
         Self {
             nodes: Parts::new(requests(sample).filter_map(Operation::node), disturbed, run_ns),
@@ -267,7 +270,8 @@ impl InFlight {
     }
 }
 
-/// Whether one of the ordered, disjoint windows overlaps the closed interval.
+/// Whether one of the ordered, disjoint `(start, end)` windows overlaps the interval from `from` to `to`. All bounds are
+/// inclusive.
 pub(crate) fn overlaps(windows: &[(u64, u64)], from: u64, to: u64) -> bool {
     let next = windows.partition_point(|&(_, end)| end < from);
     windows.get(next).is_some_and(|&(start, _)| start <= to)

@@ -18,15 +18,16 @@ const HOUR_NS: u64 = 3_600_000_000_000;
 /// A time in the year 2001, as Unix time. Later times are taken for Unix times; earlier ones may count from a machine's boot.
 const EPOCH_TIMES_FROM_NS: u64 = 1_000_000_000_000_000_000;
 
-/// A history shifted to begin at time 0. This is done if its times count from long before its first event, since it would
-/// otherwise fill only a sliver of a chart's axis.
+/// A copy of a history, with its times shifted to begin at 0, so that it fills a chart's time axis.
 pub(crate) struct Shifted {
     pub(crate) events: Vec<Event>,
-    /// The time of the first event.
+    /// The original time of the first event.
     pub(crate) origin_ns: u64,
 }
 
 impl Shifted {
+    /// Shifts the history. `None` if it is empty, or if its first event's time is less than an hour or than the history's
+    /// duration.
     pub(crate) fn of(events: &[Event]) -> Option<Self> {
         // The nemesis' events may lack times although the clients' have them.
         let timed = events.iter().filter(|event| event.time > 0 || event.process != Process::Nemesis);
@@ -55,8 +56,9 @@ impl Shifted {
     }
 }
 
-/// Reconstructs the faults from the nemesis' events, with times relative to `origin_ns`. The events are no evidence that the
-/// faults took effect. Also returns a note about the faults that cannot be shown.
+/// Reconstructs the faults from the nemesis' events, with times relative to `origin_ns`. Returns a plan that holds the faults
+/// whose periods are known, if any, and a note for the reader if some cannot be shown because their times or ends are unknown.
+/// The faults carry no evidence that they took effect.
 pub(crate) fn faults(events: &[Event], origin_ns: u64) -> (Option<PlanFile>, Option<String>) {
     let (known, unknown): (Vec<_>, Vec<_>) =
         internal::faults(events).into_iter().partition(|fault| fault.has_known_period);
@@ -77,7 +79,8 @@ pub(crate) fn faults(events: &[Event], origin_ns: u64) -> (Option<PlanFile>, Opt
     )
 }
 
-/// Whether the faults' events have real timestamps. A reader gives an event without one the time 0, or the previous event's time.
+/// Whether the events that begin and heal `faults` have real timestamps. The parser gives an event without one the time 0, or the
+/// previous event's time. `origin_ns` is the time from which the report counts.
 fn have_times(faults: &[Fault<'_>], events: &[Event], origin_ns: u64) -> bool {
     let positions: Vec<usize> =
         faults.iter().flat_map(|fault| [Some(fault.begun), fault.healed]).flatten().collect();

@@ -14,9 +14,9 @@ use crate::files::contents::Contents;
 use crate::plan::{FaultEntry, TOLD};
 use crate::text::words::{count, displayed};
 
-/// A trait is significant if at least `SHARE_MIN` of the wrong responses have it, and ordinary responses would have it that often
-/// with at most this probability.
+/// The significance level: the highest probability with which ordinary responses may have a trait as often as the wrong ones do.
 const CHANCE_MAX: f64 = 0.01;
+/// The fraction of the wrong responses that must have a trait for it to be significant.
 const SHARE_MIN: f64 = 0.75;
 const FINDINGS_MIN: usize = 3;
 
@@ -70,15 +70,16 @@ pub(crate) fn sentence(contents: &Contents<'_>) -> Option<String> {
     Some(sentence + &caveat)
 }
 
-/// Whether an operation is in the sample. A hash decides, because taking every nth operation could correlate with the order in
-/// which clients take turns.
+/// Whether the operation with this index is in a sample of about `SAMPLE_SIZE` out of `total` operations. A hash decides, because
+/// taking every nth operation could correlate with the order in which clients take turns.
 fn is_sampled(index: u64, total: usize) -> bool {
     let mut hasher = DefaultHasher::new();
     index.hash(&mut hasher);
     hasher.finish().is_multiple_of(total.div_ceil(SAMPLE_SIZE) as u64)
 }
 
-/// The index of the wrong response of each finding that fails the run, including findings that are not listed.
+/// The history indexes of the operations with a wrong response, for each finding that fails the run. It includes the findings
+/// that the results count but do not list in full.
 fn wrong_responses(contents: &Contents<'_>) -> BTreeSet<u64> {
     let Some(results) = &contents.results else { return BTreeSet::new() };
 
@@ -135,7 +136,8 @@ fn describe<'a>(wrong: &[Traits<'a>], usual: &[Traits<'a>]) -> Option<String> {
     Some(format!("{findings} wrong responses were served {words}, but only {percent} % of all responses"))
 }
 
-/// The most significant trait among the nodes if `is_node` is set, and otherwise among the timings.
+/// The trait that is most overrepresented in the `wrong` responses, compared with the `usual` ones. The candidates are the nodes
+/// if `is_node` is set, and otherwise the traits about faults. `None` if none is significant.
 fn most_striking<'a>(wrong: &[Traits<'a>], usual: &[Traits<'a>], is_node: bool) -> Option<Trait<'a>> {
     let mut candidates: Traits<'a> = wrong.iter().flatten().copied().collect();
     candidates.retain(|one| matches!(one, Trait::Node(_)) == is_node);
@@ -152,8 +154,9 @@ fn share(shared: &[Trait<'_>], responses: &[Traits<'_>]) -> f64 {
     having(shared, responses) as f64 / responses.len().max(1) as f64
 }
 
-/// Chernoff's bound on the probability that ordinary responses would have these traits as often as the wrong ones do. `None`
-/// unless the traits are significant.
+/// Chernoff's bound on the probability that responses like the `usual` ones would have all the traits `shared` as often as the
+/// `wrong` ones do. `None` if it exceeds `CHANCE_MAX`, if less than `SHARE_MIN` of the wrong responses have the traits, or if
+/// these are less than 1.5 times as common as usual.
 fn chance(shared: &[Trait<'_>], wrong: &[Traits<'_>], usual: &[Traits<'_>]) -> Option<f64> {
     let seen = share(shared, wrong);
     let expected = (having(shared, usual) + 1) as f64 / (usual.len() + 1) as f64;

@@ -15,7 +15,8 @@ pub(crate) struct ElementReads<'h> {
 }
 
 impl<'h> ElementReads<'h> {
-    /// Finds the reads around `read`. `None` unless `read` lacks an element that was added, or has one that was removed.
+    /// Finds the last correct read of `element` before the wrong read `read`, the first wrong one after that, and the first
+    /// correct one after `read`. `None` unless `read` lacks an element that was added, or has one that was removed.
     pub(crate) fn of(contents: &Contents<'h>, element: &Element, read: &'h Operation<'h>) -> Option<Self> {
         let cause = decisive(contents, element)?;
         let is_expected = match element.mismatch? {
@@ -42,7 +43,8 @@ fn holds(read: &Operation<'_>, element: &Element) -> Option<bool> {
     asked(read).is_none_or(|asked| asked.contains(&element.value)).then_some(has)
 }
 
-/// The operation that determines whether the element should be present.
+/// The add or remove that determines whether the element should be present. `None` if no operation does, or if it is not among
+/// the loaded operations.
 pub(crate) fn decisive<'h>(contents: &Contents<'h>, element: &Element) -> Option<&'h Operation<'h>> {
     match element.expected {
         Presence::Present(op) | Presence::Absent(op) | Presence::NotAdded(Some(op)) => contents.operation(op),

@@ -7,7 +7,8 @@ use crate::history::expected_rejections::ExpectedRejections;
 use crate::plan::PlanFile;
 
 impl ExpectedRejections {
-    /// The expected rejections of a recorded run. There are none unless it pinned clients to nodes.
+    /// The rejections that a recorded run expects: those of clients that it deliberately pinned to one node, and any during a
+    /// fault or the recovery from it. There are none if it pinned no clients.
     #[must_use]
     pub fn of(test: &TestFile, plan: &PlanFile) -> Self {
         let clients = clients_of(Some(test));

@@ -1,6 +1,8 @@
 //! When a finding happened, and the faults, changes and leaders of that time. The report and the bug report share it.
 //!
-//! It shows what coincided with the finding, not what caused it.
+//! It shows what coincided with the finding, not what caused it. A finding's *moment*, or *span*, is the period from the write
+//! that was missed to the wrong response. *Changes* are maintenance commands and the creation of an index. A *tenure* is a
+//! period in which a node claimed to lead a partition.
 
 mod changes;
 mod crashes;
@@ -34,11 +36,12 @@ const RECENT_NS: u64 = 5_000_000_000;
 /// How long after a fault ends a response of its node counts as "just after" that fault.
 pub(crate) const SOON_NS: u64 = 1_000_000_000;
 const TITLE_CHARS_MAX: usize = 80;
-/// A summary names up to `UNDONE_NAMED` lost changes for each of up to `POWER_LOSSES_NAMED` power losses.
+/// How many of the file changes that one power loss discarded are named in a summary.
 const UNDONE_NAMED: usize = 4;
+/// How many power losses a summary describes.
 const POWER_LOSSES_NAMED: usize = 2;
 
-/// What a finding is about.
+/// The subject of a finding: the operations of its counterexample, a node's crash, a missed recovery, or failed final reads.
 #[derive(Debug)]
 pub(crate) enum Occurrence<'a> {
     Operations(Vec<Step<'a>>),
@@ -80,8 +83,8 @@ pub(crate) struct Situation<'a> {
 }
 
 impl<'a> Situation<'a> {
-    /// The situation of an anomaly, or `None` if it has no time. `is_detailed` allows a pass over the history, which dates a lost
-    /// element more precisely.
+    /// Gathers the circumstances of `anomaly`, which the check named `check` reported. `None` if it has no time. `is_detailed`
+    /// allows a pass over the history, which dates a set's lost element more precisely.
     pub(crate) fn of(
         contents: &'a Contents<'a>,
         check: &str,
@@ -145,8 +148,9 @@ impl<'a> Situation<'a> {
         })
     }
 
-    /// Whether the moment says when something went wrong, so that the finding can be part of an incident. A finding of `api`
-    /// does not depend on its time, and a divergence lasts until the final reads.
+    /// Whether the moment shows when something went wrong, so that the finding can be grouped with others by time. It does not
+    /// for findings of the `api` and `eventual` checks, which are independent of time or last until the final reads, nor for one
+    /// whose operations include none of its proof.
     pub(crate) fn is_dated_closely(&self, facts: &Facts) -> bool {
         let lacks_proof =
             matches!(&self.occurrence, Occurrence::Operations(steps) if !steps.iter().any(|step| step.proof));
@@ -168,7 +172,8 @@ impl<'a> Situation<'a> {
         sentences
     }
 
-    /// Like `undone`, but for every fault, with up to `named_max` changes each.
+    /// Describes the file changes that the nodes' disks lost before the finding: one sentence for each fault that lost some,
+    /// which names up to `named_max` changes, the rarest first.
     pub(crate) fn all_undone(&self, contents: &Contents<'_>, named_max: usize) -> Vec<String> {
         if !self.crashes.iter().any(|crash| crash.has_undone(None)) {
             return Vec::new();
@@ -184,7 +189,7 @@ impl<'a> Situation<'a> {
         Vec::from_iter(self.event_clauses().chain(self.detail_clauses())).join("; ")
     }
 
-    /// Like `clauses`, capitalized to start a sentence. A node's name keeps its case.
+    /// The circumstances as clauses joined by semicolons, like `clauses`, but capitalized unless they begin with a node's name.
     pub(crate) fn summary(&self) -> String {
         let mut events = self.event_clauses();
         let first = events.next().as_deref().map(sentence_case);
@@ -306,7 +311,7 @@ pub fn undone_before_outage(plan: &PlanFile, began_ns: u64) -> Vec<String> {
     Rarity::among(plan.faults.iter()).sentences(&crashes, None, UNDONE_NAMED)
 }
 
-/// A fault's name and targets, shortened and escaped.
+/// A fault's name and targets, or the quoted text of a note from `growler mark`, shortened and escaped.
 pub(crate) fn title(fault: &FaultEntry) -> String {
     match fault.particular().filter(|_| fault.fault == TOLD) {
         Some(text) => format!("the mark “{}”", displayed(text, TITLE_CHARS_MAX)),
@@ -339,8 +344,9 @@ fn titles_in_sequence(faults: &[&FaultEntry]) -> String {
     }
 }
 
-/// The tenure that the node of the wrong response began at about the time of that response. It may begin after the response,
-/// because polling notices an election late.
+/// The tenure that the node of the response `wrong` began within `SOON_NS` of that response, in one of the partitions of
+/// `leadership`. It may begin after the response, because polling notices an election late. A partition's first tenure is
+/// ignored.
 fn new_tenure<'a>(
     tenures: &'a [Tenure],
     leadership: &[Leadership<'_>],
@@ -353,8 +359,8 @@ fn new_tenure<'a>(
     own.find(|tenure| follows_another(tenures, tenure) && tenure.from_ns.abs_diff(responded_ns) < SOON_NS)
 }
 
-/// Whether several nodes claimed to lead the partition before any fault. They then lead different shards, which is not a split
-/// brain.
+/// Whether several nodes claimed to lead the partition at the start of the main phase or of the first fault. They then lead
+/// different shards, which is not a split brain.
 fn is_shared(contents: &Contents<'_>, partition: &str) -> bool {
     let main = contents.test.as_ref().and_then(|test| PhaseKind::Main.find(&test.timings));
     let Some(main) = main else { return false };
@@ -368,8 +374,8 @@ fn is_shared(contents: &Contents<'_>, partition: &str) -> bool {
     [main.start_ns].into_iter().chain(first_fault_ns).any(|ns| claims_at(ns) > 1)
 }
 
-/// Whether the partition had an earlier tenure. The first one shows no election, because that node may have led long before
-/// polling began.
+/// Whether `tenures` has an earlier tenure of the same partition as `tenure`. The first one shows no election, because that node
+/// may have led long before polling began.
 fn follows_another(tenures: &[Tenure], tenure: &Tenure) -> bool {
     tenures.iter().any(|other| other.partition == tenure.partition && other.from_ns < tenure.from_ns)
 }
@@ -389,7 +395,8 @@ fn moment_of(
     moment::of(contents, anomaly, facts, details).or(start.zip(end))
 }
 
-/// What the anomaly is about, and the period of that occurrence.
+/// The subject of the anomaly, and its start and end in ns since the run began. `end_ns` is the end of the run. `None` if the
+/// anomaly cites no operations and is not about a crash or a missed recovery.
 fn occurrence<'a>(
     contents: &'a Contents<'a>,
     anomaly: &Anomaly,
@@ -421,6 +428,7 @@ fn occurrence<'a>(
     }
 }
 
+/// The leaders of one partition during a finding's moment.
 #[derive(Debug)]
 pub(crate) struct Leadership<'a> {
     /// Empty if the system names no partitions.
@@ -433,8 +441,8 @@ pub(crate) struct Leadership<'a> {
 }
 
 impl<'a> Leadership<'a> {
-    /// The leadership of each of `partitions`, or of all partitions if the tenures name none of these. Overlapping claims
-    /// come first, then changes of leader.
+    /// The leadership of each of `partitions` during `span`, or of all partitions if the tenures name none of these. Partitions
+    /// with overlapping claims come first, then those without one steady leader.
     fn during(tenures: &'a [Tenure], partitions: &BTreeSet<&str>, span: (u64, u64)) -> Vec<Self> {
         let is_named = |tenure: &Tenure| partitions.contains(tenure.partition.as_str());
         let takes_all = !tenures.iter().any(is_named);

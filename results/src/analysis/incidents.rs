@@ -1,5 +1,5 @@
 //! Groups findings into *incidents*. Findings whose moments overlap, or follow each other closely, probably have one cause,
-//! whatever their names are.
+//! whatever their names are. A finding's *moment* is the period from the write that was missed to the wrong response.
 
 use crate::files::contents::Contents;
 
@@ -24,7 +24,7 @@ pub(crate) struct Incident {
 pub(crate) struct Incidents(Vec<Incident>);
 
 impl Incidents {
-    /// Merges the findings' moments, each given by its start and end.
+    /// Merges the moments that overlap or are less than `GAP_NS` apart. Each is given by its start and end in ns.
     pub(crate) fn of(moments: impl Iterator<Item = (u64, u64)>) -> Self {
         let mut moments = Vec::from_iter(moments);
         moments.sort_unstable();
@@ -45,7 +45,8 @@ impl Incidents {
         &self.0
     }
 
-    /// The index of the incident that contains the moment beginning at `from_ns`.
+    /// The index of the first incident that ends at or after `from_ns`. For the start of a finding's moment, that is its
+    /// incident.
     pub(crate) fn index_at(&self, from_ns: u64) -> usize {
         self.0.partition_point(|incident| incident.to_ns < from_ns)
     }

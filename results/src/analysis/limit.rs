@@ -3,7 +3,8 @@
 use crate::text::values::{duration, number, share};
 use crate::verdict::figures::Unit;
 
-/// Parses a limit such as `10ms`, `500/s`, `2x` or `99.9%` into a number in `unit`.
+/// Parses a limit such as `10ms`, `500/s`, `2x` or `99.9%` into a number in `unit`. Returns a message for the user if the text
+/// does not fit the unit, or the value is negative or a fraction above 1.
 pub(super) fn limit(text: &str, unit: Unit) -> Result<f64, String> {
     let (value, most, expected) = match unit {
         Unit::Nanoseconds => {

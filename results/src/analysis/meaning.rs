@@ -13,12 +13,13 @@ pub(crate) fn of(kind: &str) -> &'static str {
     anomaly::find(kind).map_or("", |kind| kind.about)
 }
 
-/// The definition's first clause.
+/// The definition of the anomaly `kind`, up to its first colon or semicolon. Empty for an unknown name.
 pub(crate) fn title(kind: &str) -> &'static str {
     of(kind).split([':', ';']).next().unwrap_or_default()
 }
 
-/// The rule that forbids the findings of this check.
+/// A sentence that states the rule which the findings of `check` violate. `promise` is the name of the run's consistency model.
+/// Empty if the rule is that model, and this version does not know it.
 pub(crate) fn forbidden(check: &str, promise: &str) -> String {
     match RuleSource::of(check) {
         RuleSource::Documentation(sentence) | RuleSource::Requirement(sentence) => sentence.to_owned(),
@@ -32,12 +33,13 @@ pub(crate) fn forbidden(check: &str, promise: &str) -> String {
     }
 }
 
-/// Whether a check tests the consistency model, rather than an option or a requirement on every system.
+/// Whether a check tests a consistency model or AWS's documented behaviour, rather than an option or a requirement on every
+/// system.
 pub(crate) fn is_of_the_promise(check: &str) -> bool {
     !matches!(RuleSource::of(check), RuleSource::Requirement(_))
 }
 
-/// Whether each client had its own tables, so that the run tested responses and not concurrency.
+/// Whether the run's data model is the sequential API test, in which each client has its own tables and nothing is concurrent.
 pub(crate) fn is_sequential(contents: &Contents<'_>) -> bool {
     contents.model().map(ModelKind::of) == Some(ModelKind::SequentialApi)
 }

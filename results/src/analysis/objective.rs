@@ -1,7 +1,8 @@
 //! Objectives (`--slo 'read.p99<10ms'`): limits on figures, and what they and the check `goodput` add to a verdict.
 //!
 //! A missed objective is the anomaly [`SLO_MISSED`] of the check [`CHECK`]. One that the run cannot decide makes it vacuous,
-//! unless the run is a window of a watch.
+//! unless the run is a *window*, one of the consecutive runs of `growler watch`. A *figure* is a measured quantity such as
+//! `read.p99`. A *surge* is a fault that raises the load for a while.
 //!
 //! An objective is undecided with too few samples, unless those already prove a miss. A `p99` needs 300 requests and allows
 //! three slow ones among them, so four slow requests miss it in a shorter run too.
@@ -97,7 +98,7 @@ impl Assessment {
         Self { unexcused, test: test.cloned(), ..Self::judge(objectives, &seen, failed_requests) }
     }
 
-    /// Evaluates the objectives and surges of a measured run.
+    /// Evaluates the objectives and surges of a measured run. A miss that a busy machine can explain becomes undecided.
     fn judge(
         objectives: &[Objective],
         seen: &Observations<'_, '_>,
@@ -151,8 +152,9 @@ impl Assessment {
         self.performance.as_ref()
     }
 
-    /// Decides the verdict, with two more checks: the objectives, and goodput after surges. `admits(parent, child)` says
-    /// whether allowing the anomaly `parent` also allows `child`.
+    /// Decides the verdict from `input` and two more checks: the objectives, and goodput after surges. An undecided result or too
+    /// many failed requests prevent a pass. A run that is vacuous only because a busy machine made a miss undecided passes if it
+    /// would pass with that miss. `admits(parent, child)` says whether allowing the anomaly `parent` also allows `child`.
     #[doc(hidden)]
     #[must_use]
     pub fn decide(&self, input: VerdictInput, admits: &dyn Fn(&str, &str) -> bool) -> Results {
@@ -237,7 +239,7 @@ impl Assessment {
 }
 
 impl Operations<'_> {
-    /// [`Assessment::new`] for a history of any length.
+    /// Measures these operations, and evaluates the objectives and surges. It is [`Assessment::new`] for a history of any length.
     #[must_use]
     pub fn assess(
         self,
@@ -422,7 +424,8 @@ fn decide(
     (Status::Missed, format!("{found}, but must be {}{cause}", objective.demand()))
 }
 
-/// Explains a missed throughput if growler's own rate was below the limit, and the system kept up with that rate.
+/// Explains a missed throughput objective by a low `--rate`. `None` unless growler offered less load than the limit demands, and
+/// the system served at least `KEPT_UP` of that load.
 fn low_load(objective: &Objective, performance: &Performance, measured: Measurement) -> Option<String> {
     let figure = objective.figure();
     // The samples of a latency count all arrivals, including those that were never sent.
@@ -434,7 +437,8 @@ fn low_load(objective: &Objective, performance: &Performance, measured: Measurem
         .then(|| format!("growler's rate asked for only {}", Unit::PerSecond.format(offered)))
 }
 
-/// Whether so many bad requests miss the objective even if all the missing samples were good.
+/// Whether `bad` slow or failed requests miss the objective even if the run had as many samples as it needs, and the rest were
+/// good. Always true for `max` and `recovery`, and false for figures that do not count bad requests, such as throughput.
 fn is_conclusive(objective: &Objective, bad: u64) -> bool {
     let (metric, needed) = (objective.figure().metric, objective.samples_needed());
     match (metric, metric.permille()) {

@@ -53,7 +53,7 @@ pub(crate) fn measure_all(
     Some(performance)
 }
 
-/// Whether goodput returned after each surge of a run.
+/// For each `surge` fault of a run, whether the rate of served requests recovered after it. Empty if no load ran.
 pub(crate) fn surge_outcomes(
     operations: Operations<'_>,
     test: &TestFile,
@@ -79,7 +79,8 @@ pub fn slices(run: &RunFolder, count: usize) -> Result<Vec<Performance>, ReportE
     })
 }
 
-/// Like [`slices`], with each period and the figures of a noisy neighbour in it.
+/// Divides the load into `count` consecutive periods of equal length, and returns each period, in ns on the report's time axis,
+/// with its figures. They include those of the workload `noisy-neighbour`. Empty if no load ran.
 pub(crate) fn over_time(contents: &Contents<'_>, count: usize) -> Vec<(Range<u64>, Performance)> {
     let test = contents.test.as_ref();
     // A long history's requests still have their original times. Only the events in memory are relative to `origin_ns`.
@@ -92,7 +93,7 @@ pub(crate) fn over_time(contents: &Contents<'_>, count: usize) -> Vec<(Range<u64
         .collect()
 }
 
-/// The figures of a period, with those of a noisy neighbour if the run had one.
+/// The figures of a period, given in ns. For the workload `noisy-neighbour` they include those of its quiet and noisy tables.
 fn with_noise(load: &Load<'_>, test: Option<&TestFile>, period: &Range<u64>) -> Performance {
     let mut performance = measure::period(load, period.clone());
     if let Some(tables) = test.and_then(|test| test.neighbours.as_ref()) {
@@ -114,8 +115,9 @@ pub(crate) fn shown<'c>(contents: &'c Contents<'_>) -> Option<Cow<'c, Performanc
     stored.map(Cow::Borrowed).or_else(|| measured().map(Cow::Owned))
 }
 
-/// The main figures in one line: `p50 1.20 ms, p99 8.00 ms, throughput 950/s, availability 100 %`. After a run with faults,
-/// there is a line for the time outside them and one for the time inside, each with its name.
+/// The main figures as pairs of a label and a line such as `p50 1.20 ms, p99 8.00 ms, throughput 950/s, availability 100 %`. A
+/// run with faults has one pair for the time outside them and one for the time during them. Pairs for the quiet table, the noisy
+/// table and surviving cells follow if those were measured.
 #[must_use]
 #[doc(hidden)]
 pub fn headlines(performance: &Performance) -> Vec<(&'static str, String)> {

@@ -1,4 +1,6 @@
-//! The directory of an application's test, with its HTML, JUnit and Markdown reports.
+//! The output directory of `growler app`, with its HTML, JUnit and Markdown reports.
+//!
+//! A *deviation* is unusual behaviour that DynamoDB's documentation allows and `growler app` injects. A *clean run* has none.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -36,7 +38,8 @@ impl AppFolder {
         create_folder(out, "app", started).map(Self)
     }
 
-    /// Opens the test at `path`, which is its directory or one of its files. Returns `None` if there is no `app.json`.
+    /// Opens the test at `path`, which is its directory or one of its files, and reads its `app.json`, with `directory` set to
+    /// the current location. Returns `None` if there is no `app.json`.
     ///
     /// # Errors
     /// Those of [`read_json`].

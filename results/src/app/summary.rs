@@ -1,4 +1,8 @@
-//! The summary of an application's test.
+//! Builds the summary of a `growler app` test, which the terminal and the reports show.
+//!
+//! A *deviation* is unusual behaviour that DynamoDB's documentation allows and `growler app` injects. A *clean run* has none.
+//! A request's *shape* is the request without its values. A `Fact` is a labelled line of the summary, and a `Diagnostic` is
+//! its entry for a finding.
 
 use super::file::{AppFile, AppFinding, CommandResult, Coverage};
 use super::text::abridged;
@@ -68,16 +72,15 @@ fn scope(file: &AppFile) -> Vec<Fact> {
     vec![Fact::new("target", file.command_line() + &set_up), Fact::new("tested", tested)]
 }
 
-/// Whether the summary lists this kind of deviation as tested.
-///
-/// A positive `set_aside` alone does not show that: after a finding of a related kind, it is skipped without a run.
+/// Whether the summary lists this kind of deviation as tested: a run passed under it, a finding has it, or it was skipped as
+/// known and there are no findings. Being skipped is not otherwise enough, because that also follows a finding of a related kind.
 fn was_tried(kind: &Coverage, file: &AppFile) -> bool {
     let mut found = file.findings.iter().flat_map(|finding| &finding.deviations);
     let is_known = file.findings.is_empty() && kind.set_aside > 0;
     kind.passed > 0 || is_known || found.any(|deviation| deviation.kind == kind.kind)
 }
 
-/// Why the command failed, or sent nothing, without any deviation.
+/// A fact that says how the command ended in a clean run that failed or sent no request, with the details of `result`.
 fn clean_run(result: &CommandResult) -> Fact {
     Fact {
         parts: result.unindented_lines(),
@@ -100,8 +103,8 @@ fn set_aside(file: &AppFile) -> Option<Fact> {
     (!tests.is_empty()).then_some(fact)
 }
 
-/// Describes the coverage of each kind of deviation. Returns the facts about gaps, and those about the kinds that have
-/// no untested shape.
+/// Describes the coverage of each kind of deviation. Returns the facts about gaps (untested shapes, too little data, kinds that
+/// could not occur), and those about the kinds that have no untested shape.
 fn coverage(file: &AppFile) -> (Vec<Fact>, Vec<Fact>) {
     let mut untested = Vec::new();
     let mut details = Vec::new();

@@ -14,7 +14,7 @@ use crate::text::words::clip;
 const FILE_BYTES_MAX: u64 = 64 << 20;
 const NAME_CHARS_MAX: usize = 300;
 
-/// Deeper directories are an error, and the names of deeper suites are dropped.
+/// The deepest nesting of directories and of test suites. Deeper directories are an error, and deeper suites' names are dropped.
 const DEPTH_MAX: usize = 32;
 
 /// A test case in a report.
@@ -77,8 +77,8 @@ fn is_written_since(file: &Path, since: SystemTime) -> bool {
     file.metadata().is_ok_and(|found| found.is_file() && found.modified().is_ok_and(|at| at >= since))
 }
 
-/// Finds the `.xml` files under `directory`. Symbolic links to directories are not followed, since they may form a
-/// cycle.
+/// Finds the `.xml` files under `directory`, and fails if it has more than `depth` levels, counting itself. Symbolic links to
+/// directories are not followed, since they may form a cycle.
 fn xml_files(directory: &Path, depth: usize) -> Result<Vec<PathBuf>, String> {
     let failed = |error: std::io::Error| unreadable(directory, &error.to_string());
     let deeper = depth.checked_sub(1).ok_or_else(|| unreadable(directory, "it is nested too deeply"))?;
@@ -106,7 +106,8 @@ fn text_of(path: &Path) -> Result<String, String> {
     Ok(decode_text(bytes).unwrap_or_else(|other| other.as_bytes().iter().copied().map(char::from).collect()))
 }
 
-/// Parses the test cases of a JUnit document. Returns `None` for a complete XML document of another kind.
+/// Parses the test cases of a JUnit document. Returns `None` for a complete XML document of another kind, and an error for
+/// malformed or truncated XML.
 fn tests_in(xml: &str) -> Result<Option<Vec<ReportedTest>>, String> {
     let mut reader = Reader::from_str(xml);
     reader.config_mut().expand_empty_elements = true;

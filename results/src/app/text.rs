@@ -1,4 +1,7 @@
 //! Formats the results of `growler app` as text, for the terminal and all reports.
+//!
+//! A *deviation* is unusual behaviour that DynamoDB's documentation allows and `growler app` injects. A *clean run* has none.
+//! A request's *shape* is the request without its values. A *finding* is a failure of the command under some deviations.
 
 use super::failure::AppFailure;
 use super::file::{
@@ -14,14 +17,15 @@ const BODY_CHARS: usize = 240;
 /// How many of the last lines of the command's output the terminal shows.
 const OUTPUT_LINES: usize = 8;
 
-/// The most failures that the terminal explains (`FAILURES`), and the most stack frames that it shows of each (`FRAMES`).
+/// The most failures that the terminal explains.
 const FAILURES: usize = 3;
+/// The most stack frames that the terminal shows of a failure.
 const FRAMES: usize = 5;
 
 /// How many tests or request shapes the terminal lists.
 const NAMES: usize = 5;
 
-/// A finding with more deviations than this does not describe them individually.
+/// The most deviations of one finding that are described individually.
 const DESCRIBED: usize = 4;
 
 /// A label and its text.
@@ -47,7 +51,7 @@ impl DeviationRecord {
         format!("{}: {}{on}{tables}", self.kind, self.operation)
     }
 
-    /// Whether the store applied the deviation to whole tables. The proxy applies all others to single requests.
+    /// Whether the deviation affects whole tables, as a late TTL expiry does, rather than single requests.
     fn is_of_tables(&self) -> bool {
         self.shape.is_empty() && self.operation == "UpdateTimeToLive"
     }
@@ -116,7 +120,7 @@ impl CommandResult {
         self.failures.iter().any(|failure| !failure.frames.is_empty())
     }
 
-    /// The names of the failed tests, apart from those that are `shown`.
+    /// The names of the failed tests, apart from those of the failures in `shown`.
     pub(super) fn other_tests(&self, shown: &[AppFailure]) -> Vec<String> {
         let mut names = self.failed_tests.clone();
         if names.is_empty() {
@@ -198,7 +202,8 @@ impl AppFinding {
         if is_cause { &self.deviations } else { &[] }
     }
 
-    /// The deviations that make the command fail, and how certain that is.
+    /// A phrase that names the deviations that make the command fail, prefixed with `flaky:` or `unconfirmed:` unless that is
+    /// confirmed. If they are too many it counts them, and if the command also fails without them it says so instead.
     pub(super) fn cause(&self) -> String {
         let titles: Vec<_> = self.described().iter().map(DeviationRecord::title).collect();
         let cause = match titles.is_empty() {
@@ -290,7 +295,7 @@ impl SetAsideTest {
 }
 
 impl Coverage {
-    /// How to test the shapes that had too little data.
+    /// A sentence that counts the shapes on which too little data prevented this kind of deviation, and advises using more items.
     pub(super) fn data_remedy(&self) -> String {
         let shapes = counted(self.too_little_data.len(), "shape");
         format!("{} could not occur on {shapes}; let a test use two items or more there", self.kind)
@@ -338,8 +343,8 @@ impl AppFile {
         Some(command_line(&arguments.map(str::to_owned)))
     }
 
-    /// The result of the first clean run, if that run sent no requests or failed. A failure does not count if there are
-    /// excluded tests and the baseline accepts them all.
+    /// The result of the first clean run, if that run sent no requests or failed. A failure does not count if tests were excluded
+    /// from the verdict, and the baseline file accepts all those exclusions.
     pub(super) fn clean_run_problem(&self) -> Option<&CommandResult> {
         let baseline = self.baseline.as_ref()?;
         let is_accepted =
@@ -348,13 +353,14 @@ impl AppFile {
         (has_failed || baseline.requests == 0).then_some(&baseline.result)
     }
 
-    /// One line for each finding that is merged into finding `number`.
+    /// One numbered line for each finding that reports show under finding `number`, counted from 1, because it is of the same
+    /// kind and at the same line of the application.
     pub(super) fn merged_lines(&self, number: usize) -> Vec<String> {
         let merged = (1..).zip(&self.findings).filter(|(_, finding)| finding.merged_into == Some(number));
         merged.map(|(own, finding): (usize, _)| format!("{own}. {}", finding.brief())).collect()
     }
 
-    /// Whether a finding is shown under another.
+    /// Whether reports show `finding` under an earlier one: its `merged_into` names a finding that is not itself merged.
     pub(super) fn is_merged(&self, finding: &AppFinding) -> bool {
         let first = finding.merged_into.and_then(|number| self.findings.get(number.checked_sub(1)?));
         first.is_some_and(|first| first.merged_into.is_none())

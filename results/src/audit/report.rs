@@ -1,4 +1,5 @@
-//! The HTML report of an audit.
+//! The HTML report of an audit, which tests DynamoDB's documented guarantees.
+//! A *cause* groups the anomalies of one kind of defect.
 
 use growler_checker::finding::BaselineStatus;
 use minijinja::value::Serde;
@@ -33,7 +34,8 @@ impl CauseGroup {
         status.map(BaselineStatus::name)
     }
 
-    /// The labelled details of a cause.
+    /// The labelled details of a cause: its anomalies, its possible side effects, and the guarantees that it violates or leaves
+    /// undecided. Empty ones are omitted.
     fn facts(&self) -> Vec<(&'static str, String)> {
         let anomalies = |side_effect| {
             let findings = self.findings.iter().filter(|finding| finding.side_effect == side_effect);
@@ -76,7 +78,8 @@ impl Audit {
 }
 
 impl Summary {
-    /// Renders the HTML report of `audit`, which must be the audit that this summary was made from.
+    /// Renders the HTML report of `audit`, which must be the audit that this summary was made from. `runs` supplies the evidence
+    /// for the example anomalies.
     ///
     /// # Errors
     /// [`ReportError::Render`] on a defect of the template.

@@ -1,4 +1,7 @@
-//! The summary of an audit.
+//! The summary of an audit, which tests each of DynamoDB's documented guarantees with one workload.
+//!
+//! A *row* is a guarantee with its result. A *cause* groups the anomalies of one kind of defect. A `Diagnostic` is the summary's
+//! entry for a finding, and a `Fact` is a labelled line. *Details* show only with `-v`. A *known* finding is in the baseline.
 //!
 //! The *sweep* is the fixed list of cases of the workload `api`. An audit may run only a part of it.
 
@@ -54,7 +57,8 @@ impl Summary {
         summary
     }
 
-    /// Moves a failed gate's results and notes behind `-v`, so that its regressions stand out. Notes on what was left behind stay.
+    /// Moves the results, the table's rows and the notes behind `-v`, so that the regressions against the baseline stand out.
+    /// Notes on tables or items that could not be removed stay.
     fn reduce_to_regressions(&mut self, audit: &Audit) {
         self.details.splice(0..0, std::mem::take(&mut self.outcomes));
         self.table.rows.iter_mut().for_each(|row| row.is_routine = true);
@@ -149,8 +153,8 @@ impl Audit {
         facts
     }
 
-    /// The workload's name with a qualifier, if one applies: `api (known)` if its findings do not fail the audit, or
-    /// `api (12 % of the sweep)` if it is kept.
+    /// The workload's name with a qualifier, if one applies: `api (known)` if the baseline or `--expect-file` covers its
+    /// anomalies, or `api (12 % of the sweep)` if the guarantee is kept.
     fn name_with_standing(&self, row: &Asked) -> String {
         let remark = if row.known { Some("known".to_owned()) } else { self.share_kept(row) };
         remark.map_or_else(|| row.workload.clone(), |remark| format!("{} ({remark})", row.workload))
@@ -180,7 +184,8 @@ impl Audit {
         Table { columns: ["guarantee", "result", "evidence"].map(str::to_owned).into(), rows }
     }
 
-    /// The evidence for a row's result. A guarantee that was kept under faults comes with what they provoked.
+    /// The evidence for a row's result, in a line. For a guarantee that was kept under faults, it adds what those caused, such as
+    /// failovers.
     pub(super) fn grounds(&self, row: &Asked) -> String {
         match self.provoked.get(&row.workload).filter(|_| row.answer == Answer::Kept) {
             Some(provoked) => format!("{}; {provoked}", row.grounds()),
@@ -273,8 +278,8 @@ impl CauseGroup {
         if self.breaks.is_empty() { "no listed guarantee".to_owned() } else { self.breaks.join(", ") }
     }
 
-    /// The diagnostics that illustrate this cause: one for each kind of `api` request with a wrong result, or else that
-    /// of the clearest finding.
+    /// The diagnostics that illustrate this cause: one for each kind of `api` request with a wrong result. The clearest finding
+    /// is added if there is none, or if the cause is new and none of those is.
     pub(super) fn examples(&self, runs: &SuiteRuns) -> Vec<Diagnostic> {
         let requests =
             self.findings.iter().filter(|finding| !finding.features.is_empty() && !finding.side_effect);
@@ -288,8 +293,8 @@ impl CauseGroup {
         chosen.into_iter().map(|finding| self.marked(finding, finding.diagnostic(runs))).collect()
     }
 
-    /// Overrides a diagnostic's baseline status and count with the audit's, because the run may not have had the
-    /// baseline.
+    /// Returns `diagnostic` with the baseline status and count of `finding`, because the run that stored it may not have had the
+    /// baseline. It also clears `is_symptom`.
     fn marked(&self, finding: &FindingCount, diagnostic: Diagnostic) -> Diagnostic {
         // An expect-file of an early release marks only whole causes.
         let baseline = finding.status.or(self.known.then_some(BaselineStatus::Known));
@@ -308,7 +313,8 @@ impl FindingCount {
         self.status.is_none_or(|status| status == BaselineStatus::New)
     }
 
-    /// The matching diagnostic that the workload's run stored, or else one with only the recorded explanation.
+    /// The diagnostic that the workload's run stored for this example, or outside `api` for any example of the anomaly. Otherwise
+    /// one with only the recorded explanation. Outside `api`, a note names the workload.
     fn diagnostic(&self, runs: &SuiteRuns) -> Diagnostic {
         let alike: Vec<_> =
             runs.of_row(&self.workload).filter(|stored| stored.kind == self.anomaly).collect();

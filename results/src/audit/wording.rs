@@ -27,7 +27,9 @@ impl Answer {
 }
 
 impl Asked {
-    /// The evidence for the result, in a line.
+    /// The evidence for the guarantee's result, in a line: the anomaly counts if it is broken, the numbers of operations and
+    /// races and the sensitivity if it is kept, and otherwise the first reason. It begins with `known:` if the baseline covers
+    /// it.
     #[must_use]
     pub fn grounds(&self) -> String {
         let evidence = match self.answer {

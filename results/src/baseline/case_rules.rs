@@ -1,5 +1,8 @@
 //! Classifies each case of a run against the baseline: known, new, fixed or unrecorded.
 //!
+//! The *baseline* records a system's known failures. A *case* is a short sequence of requests (*steps*) of the workload `api`.
+//! The *sweep* is the fixed list of cases, as opposed to random ones. A failure's *primary* step is the one that its finding shows.
+//!
 //! A failure is *unrecorded* if the baseline lacks its case or step, or predates the rule that it breaks. Such a failure passes,
 //! with two exceptions. An unrecorded violation fails the gate if the baseline is *strict*: it has every step of the sweep, no
 //! violation and no skipped case. And a failure at or after a step that had no result in the baseline makes the verdict
@@ -14,6 +17,7 @@ use super::changes::{Change, Changes};
 use super::comparison::{Comparison, is_regression};
 use super::record::{Record, case_outcomes, failure_of};
 
+/// The baseline and the options against which a run's cases are classified.
 pub(super) struct CaseRules<'a> {
     /// The baseline's results.
     pub(super) record: &'a Record,
@@ -26,7 +30,8 @@ pub(super) struct CaseRules<'a> {
 }
 
 impl CaseRules<'_> {
-    /// The cases of the sweep that a run began but did not decide, sorted by id.
+    /// The ids of the sweep's cases that a run began but did not decide, in order. That includes failing cases that lack a step's
+    /// result which the baseline has.
     pub(super) fn unfinished(&self, evaluation: &Evaluation) -> Vec<String> {
         let sweep = case_outcomes(evaluation).filter(|case| !case.is_random);
         let unfinished = sweep.filter(|case| case.status.is_undecided() || self.has_lost_result(case));
@@ -42,7 +47,8 @@ impl CaseRules<'_> {
         }
     }
 
-    /// Adds the case to the list in `changes` that its outcome belongs to, or counts it as known.
+    /// Adds the case to `fixed`, `new`, `added` or `unrecorded` in `changes`, or counts it in `known_cases` if it fails exactly
+    /// as recorded. Does nothing if it is undecided, or passes and has no recorded failure.
     pub(super) fn compare_case(&self, case: &CaseOutcome, changes: &mut Changes) {
         let before = self.record.failures.get(&case.id);
         let (list, signature) = match (&case.status, before) {
@@ -85,8 +91,8 @@ impl CaseRules<'_> {
         }
     }
 
-    /// The status of a case's finding. The finding shows only the primary step, so it is known if that step is recorded, even if
-    /// another step makes the case new.
+    /// The baseline status of a failed case's finding. It is known if the primary step is recorded, even if another step makes
+    /// the case new. If `is_strict` is set, an unrecorded violation is new, unless the comparison is undecided.
     pub(super) fn finding_status(
         &self,
         case: &CaseOutcome,
@@ -117,7 +123,8 @@ impl CaseRules<'_> {
         }
     }
 
-    /// Whether a failing case did better in the baseline.
+    /// Whether the baseline recorded this failing case as passing, or with fewer wrong steps, even if `--allow` accepts the new
+    /// ones.
     fn has_regressed(&self, case: &CaseOutcome) -> bool {
         self.record.recorded.contains(&case.id)
             && matches!(self.comparison(case), None | Some(Comparison::Worse | Comparison::Permitted))
@@ -145,7 +152,7 @@ impl CaseRules<'_> {
         }
     }
 
-    /// The wrong steps that are neither recorded nor permitted, the regressions first.
+    /// The case's wrong steps that the baseline does not have and `--allow` does not accept, the regressions first.
     fn unexcused_steps<'c>(&self, case: &'c CaseOutcome) -> Vec<&'c StepResult> {
         let Some(failure) = failure_of(case) else { return Vec::new() };
         let unknown = failure.signature.steps().filter(|step| !self.knows_step(case, step));

@@ -1,6 +1,6 @@
-//! A set of case ids, stored as patterns that expand as in a shell: `condition/{eq,ne}/{N,S}`.
+//! Serializes a set of the workload `api`'s test case ids as patterns that expand as in a shell: `condition/{eq,ne}/{N,S}`.
 //!
-//! The patterns name exactly their cases, so they mean the same to a release whose sweep has more or fewer.
+//! The patterns name exactly their cases, so they mean the same to a release that has more or fewer cases.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -8,7 +8,7 @@ use growler_checker::internal::CollectTree;
 use serde::de::Error;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-/// The most bytes that the patterns of a set may expand to. It is about fifty times the size of the sweep's ids.
+/// The most bytes that the patterns of a set may expand to. It is about fifty times the size of all fixed cases' ids.
 const BYTES_MAX: usize = 16 << 20;
 
 pub(super) fn serialize<S: Serializer>(ids: &BTreeSet<String>, serializer: S) -> Result<S::Ok, S::Error> {

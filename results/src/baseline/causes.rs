@@ -1,4 +1,4 @@
-//! Groups the new failures of a gate by cause, so that one regression in hundreds of cases reads as one.
+//! Groups the failures that the baseline lacks by cause, so that one regression in hundreds of `api` test cases reads as one.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;

@@ -1,4 +1,7 @@
 //! How a run differs from its baseline, as `results.json` stores it.
+//!
+//! The *baseline* records a system's known failures, and the *gate* fails a run that is worse. A *case* is a short sequence of
+//! requests (*steps*) of the workload `api`.
 
 use std::fmt;
 
@@ -92,18 +95,21 @@ pub struct Change {
 }
 
 impl Changes {
-    /// Whether something fails the gate.
+    /// Whether the run fails the gate: it has a new failure or has lost a feature, and no update was requested; or the baseline
+    /// is `strict`, and the run has an unrecorded violation.
     pub(crate) fn is_worse(&self) -> bool {
         let has_new = !self.new.is_empty() || !self.unsupported.is_empty() || !self.lost_features.is_empty();
         (has_new && !self.update) || self.failing_cases().next().is_some()
     }
 
-    /// The recorded cases that fail differently, but only where the baseline lacks a result. They may be regressions.
+    /// The recorded cases that fail differently, but only where the baseline lacks a step's result. They may be regressions.
+    /// Empty if an update was requested.
     pub fn incomparable_cases(&self) -> impl Iterator<Item = &Change> {
         self.unrecorded.iter().filter(|change| change.before.is_some() && !self.update)
     }
 
-    /// The failing cases that fail the gate.
+    /// The cases that fail the gate: the new failures, unless an update was requested, and if the baseline is `strict` the
+    /// unrecorded violations.
     pub(crate) fn failing_cases(&self) -> impl Iterator<Item = &Change> {
         let new = self.new.iter().filter(|change| change.case.is_some() && !self.update);
         new.chain(self.unrecorded.iter().filter(|change| self.strict && !change.warning))

@@ -1,5 +1,8 @@
 //! Compares the failure of a case with the one that its baseline records.
 //!
+//! A *case* is a short sequence of requests (*steps*) of the workload `api`. A failure's *signature* lists its wrong steps and
+//! its steps without a result. The *baseline* records the known failures.
+//!
 //! A step without a result may hide a failure, and changes what the later steps can show. So a slower or faster machine can
 //! give another failure on an unchanged server.
 //!
@@ -12,6 +15,7 @@
 use growler_checker::anomaly::dynamodb::SERVER_CRASH;
 use growler_checker::internal::api::{CaseFailure, FailureSignature, StepResult};
 
+/// How a case's failure in this run compares with its failure in the baseline.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Comparison {
     Same,

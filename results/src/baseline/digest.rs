@@ -1,4 +1,7 @@
 //! A summary of how one or more runs differ from their baseline. Every report begins with it.
+//!
+//! The *baseline* records a system's known failures, and the *gate* fails a run that is worse. A *case* is one test of the
+//! workload `api`. `Changes` holds one run's differences.
 
 use std::collections::BTreeMap;
 use std::fmt::Display;
@@ -15,7 +18,7 @@ pub(crate) const TEMPLATE: (&str, &str) = ("baseline.html", include_str!("baseli
 /// How many entries plain text shows of a list that does not fail the gate.
 const OTHERS_MAX: usize = 2;
 
-/// How much of a list is shown.
+/// The limits on how much of a list of differences is printed.
 #[derive(Debug, Clone, Copy)]
 struct Extent {
     /// The most entries of a list that fails the gate.
@@ -37,7 +40,7 @@ pub(crate) fn left_undecided(cases: &str, example: &str) -> String {
     format!("timeouts, errors or a cap left {cases} undecided, such as {example}")
 }
 
-/// What differs from a baseline, the most urgent first.
+/// The differences from a baseline as text: a headline with totals, lists of differences with the most urgent first, and notes.
 #[derive(Debug, Serialize)]
 pub struct Digest {
     /// The file and the totals.
@@ -82,14 +85,15 @@ impl Digest {
         Some(Self { headline, lists, notes: notes(runs) })
     }
 
-    /// The lines below the headline.
+    /// The lines below the headline: the first entries of each list, and then the notes.
     #[must_use]
     pub fn details(&self) -> Vec<String> {
         let entries = self.lists.iter().flat_map(|list| list.lines(FULL));
         entries.chain(self.notes.iter().cloned()).collect()
     }
 
-    /// Those of the details that a short summary shows.
+    /// The lines below the headline in a short summary: fewer and shorter entries than `details` has, without the routine lists,
+    /// and then the notes.
     pub(crate) fn essentials(&self) -> Vec<String> {
         let lists = self.lists.iter().filter(|list| !list.is_routine);
         let entries = lists.flat_map(|list| list.lines(SHORT));
@@ -196,7 +200,8 @@ fn lists(runs: &[Changes], is_update: bool) -> Vec<List> {
     ]
 }
 
-/// A line for each cause of the new failures, and then those of the `lost` features. Empty if no two failures share a cause.
+/// A line for each cause of the new failures, followed by the lines in `lost`, which name what the server no longer supports.
+/// Empty if no two failures share a cause.
 fn new_causes(runs: &[Changes], lost: &[String]) -> Vec<String> {
     if runs.iter().flat_map(|run| &run.new).all(|change| change.same_cause_as.is_none()) {
         return Vec::new();
@@ -217,7 +222,7 @@ fn new_causes(runs: &[Changes], lost: &[String]) -> Vec<String> {
     distinct(lines.iter().chain(lost))
 }
 
-/// The entries of the list that `list` selects, from all runs. If there are several runs, each entry names its workload.
+/// The distinct entries of the list that `list` selects, from all runs. If there are several runs, each entry names its workload.
 fn entries<T: Display>(runs: &[Changes], list: fn(&Changes) -> &Vec<T>) -> Vec<String> {
     let mut entries = Vec::new();
     for run in runs {

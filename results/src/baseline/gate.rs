@@ -1,4 +1,8 @@
-//! Compares a run with its baseline. Only this module and its [`CaseRules`] decide what is new.
+//! The *gate*, which compares a run with its baseline. Only this module and its [`CaseRules`] decide what is new.
+//!
+//! The *baseline* records a system's known failures. A *case* is a short sequence of requests (*steps*) of the workload `api`.
+//! The *sweep* is the fixed list of cases, as opposed to random ones. A baseline is *strict* if it has the whole sweep and no
+//! violation, so that any violation is new. A *hazard* is a case that is known to crash some servers.
 //!
 //! Every recorded case must finish, and the run then needs no other requests, unless `--min-ok` is given. A gate on `api`
 //! without any recorded case is vacuous. A run that shows a known anomaly need not reach `--min-exposure` or
@@ -59,8 +63,9 @@ fn is_zero(count: &usize) -> bool {
 }
 
 impl Gate {
-    /// Creates the gate for a workload from its `stored` record. `sweep` has the ids of the workload's cases, and is empty for a
-    /// workload without cases.
+    /// Creates the gate for a workload from its `stored` record in the baseline at the path `file`. `sweep` has the ids of the
+    /// workload's cases, and is empty for a workload without cases. The outcomes of skipped cases, and of cases outside `sweep`,
+    /// are dropped.
     #[must_use]
     pub fn new(file: String, workload: &str, stored: Option<Record>, sweep: &BTreeSet<&str>) -> Self {
         let has_section = stored.is_some();
@@ -88,7 +93,8 @@ impl Gate {
         }
     }
 
-    /// Restricts the comparison to the `selected` cases.
+    /// Restricts the comparison to the `selected` case ids. If none of them is recorded, the baseline then counts as missing,
+    /// unless it lists them all as skipped or unsupported.
     pub fn select(&mut self, selected: &BTreeSet<String>) {
         let all = self.record.recorded.union(&self.record.unsupported);
         self.unselected = all.filter(|id| !selected.contains(*id)).count();
@@ -101,9 +107,9 @@ impl Gate {
         self.recorded &= !recorded.is_empty() || are_left_out;
     }
 
-    /// Whether the run can omit the cases of `sweep` that the baseline lacks, because their failures would pass as unrecorded.
-    /// False for an update, and for an empty or strict baseline. `may_be_withheld` selects the cases that even a strict one may
-    /// lack.
+    /// Whether the run can omit the cases of `sweep` that the baseline lacks, because their failures would not fail the gate.
+    /// False for an update, and for an empty or strict baseline. `may_be_withheld` selects the ids of cases that may not have
+    /// been sent to the server, and that a baseline may lack and still be strict.
     #[must_use]
     pub fn needs_only_recorded(
         &self,
@@ -117,7 +123,8 @@ impl Gate {
         !recorded.is_empty() && !self.update && !is_strict
     }
 
-    /// Whether unrecorded violations fail the gate, provided that the baseline has every case of its release.
+    /// Whether the baseline is strict, provided that it has every case of its release: it has no violation, skipped case or step
+    /// without a result, its rules are newer than revision 1, and this run neither updates it nor selects cases.
     fn can_be_strict(&self) -> bool {
         // A skipped case or a step without a result may hide any defect, which a random case could then hit.
         let is_clean =
@@ -127,8 +134,9 @@ impl Gate {
         self.sweep > 0 && is_clean && is_current && self.unselected == 0 && !self.update
     }
 
-    /// Marks each finding in `evaluation` as new or known, and lists the changes. `observed` is the record of this run. Anomalies
-    /// that `permits` accepts are not listed.
+    /// Marks each finding in `evaluation` as new or known, and returns how the run differs from the baseline. `observed` is the
+    /// record of this run, and `features` says which optional requests the server supported. Anomalies whose names `permits`
+    /// accepts (`--allow`) are not listed.
     ///
     /// Unfinished cases are removed from `observed`, so that an update cannot replace a complete outcome with a partial one.
     pub(crate) fn compare(
@@ -166,7 +174,8 @@ impl Gate {
         changes
     }
 
-    /// If the case has a wrong step that only a rule newer than the baseline detects, lists that step as unrecorded or added.
+    /// If the case has a wrong step that only a rule newer than the baseline detects, and `permits` does not accept its name,
+    /// lists that step in `changes.unrecorded`, or in `changes.added` if the baseline was updated.
     fn list_newer_step(&self, case: &CaseOutcome, permits: &dyn Fn(&str) -> bool, changes: &mut Changes) {
         let Some(step) = revision::newer_step(&self.record, case).filter(|step| !permits(&step.name)) else {
             return;
@@ -219,7 +228,7 @@ impl Gate {
         }
     }
 
-    /// Whether an anomaly of this name, outside any case, passes the gate.
+    /// Whether an anomaly of this name, outside any case, passes the gate: the baseline has it, or an update was requested.
     pub(crate) fn accepts(&self, name: &str) -> bool {
         self.anomaly_status(name) != BaselineStatus::New
     }
@@ -305,7 +314,8 @@ fn rank(change: &Change) -> (bool, bool) {
     (change.name != SERVER_CRASH, change.warning)
 }
 
-/// Like `rank`, but a case that used to pass comes before one that only fails differently.
+/// A sort key that puts crashes first, then cases that used to pass before those that only fail differently, then violations
+/// before warnings.
 fn rank_of_new(change: &Change) -> (bool, bool, bool) {
     (change.name != SERVER_CRASH, change.before.is_some(), change.warning)
 }

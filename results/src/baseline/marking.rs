@@ -1,6 +1,6 @@
-//! Marks each finding of a check as new or known.
+//! Marks each finding of a check as new or known, according to the baseline of known failures.
 //!
-//! A finding of `api` groups cases, of which some may be new and others known. Such a finding is split, so that the
+//! A finding of `api` groups test *cases*, of which some may be new and others known. Such a finding is split, so that the
 //! counterexample of a new one shows a new case.
 
 use std::collections::BTreeMap;
@@ -17,8 +17,10 @@ use crate::text::words::grouped;
 /// The failing cases of one finding, by their status.
 type Members<'c> = BTreeMap<BaselineStatus, Vec<&'c CaseFailure>>;
 
-/// Sets the baseline status of each finding in `report`. `cases` are the cases of this check. `of_case` gives the status of a
-/// failing case, and `of_anomaly` that of a finding without cases.
+/// Sets the baseline status of each finding in `report`, and splits those whose cases differ in status. `cases` are the cases of
+/// this check. `of_case` gives the status of a failing case, and `of_anomaly` that of a finding without cases, by name. A new
+/// case that had only a warning gets a finding, which makes the report invalid. The findings with the most new cases move to the
+/// front.
 pub(super) fn mark(
     report: &mut Report,
     cases: &[CaseOutcome],
@@ -58,7 +60,8 @@ pub(super) fn mark(
     }
 }
 
-/// Turns the undecided parts of a check of cases into notes, because the gate itself reports the cases that had to be decided.
+/// Turns the report's reasons for `unknown` into notes, and an unknown result into a valid one. It is for the check of cases,
+/// because the comparison with the baseline itself reports the cases that had to be decided.
 pub(super) fn settle(report: &mut Report) {
     report.notes.extend(report.unknown.drain(..).map(Note::remark));
     if report.valid == Validity::Unknown {
@@ -66,7 +69,8 @@ pub(super) fn settle(report: &mut Report) {
     }
 }
 
-/// Splits a finding into one finding for each status of its cases, or marks it as a whole if it cannot or need not be split.
+/// Splits a finding into one finding for each baseline status of its cases, `members`, except that unrecorded cases get none. If
+/// they have only one status, or a part has no counterexample, it marks the finding as a whole instead.
 fn split(mut finding: Finding, members: &Members<'_>) -> Vec<Finding> {
     // Unrecorded cases get no finding of their own if the defect also has recorded cases.
     let recorded = members.iter().filter(|(status, _)| **status != BaselineStatus::Unrecorded);
@@ -91,8 +95,8 @@ fn is_reproduced(finding: &Finding) -> bool {
     matches!(finding.facts, Facts::Api(ApiFacts::Mismatch { reproduced: true, .. }))
 }
 
-/// One finding that represents all these cases and counts them. It is the shortest of their findings, preferring one that was
-/// reproduced.
+/// One finding with `status` that represents all these cases and counts them. It is the shortest of their findings, preferring
+/// one that was reproduced. `None` if none of them has a finding.
 fn representative(status: BaselineStatus, failures: &[&CaseFailure]) -> Option<Finding> {
     let findings = failures.iter().filter_map(|failure| failure.finding.as_ref());
     let mut finding =

@@ -1,5 +1,8 @@
 //! What a baseline holds about one workload, and how an update changes that.
 //!
+//! A *baseline* records a system's known failures. A *case* is one test of the workload `api`. The *sweep* is the fixed list of
+//! cases, as opposed to random ones. *Features* are optional requests that a server may lack.
+//!
 //! Retired cases, which the sweep no longer has, are ignored, and an update removes them. If the server goes down, the cases in
 //! flight become `suspects`. The next update runs each suspect alone after the other cases, and moves one that crashes the server
 //! to `skip`.
@@ -77,7 +80,8 @@ pub enum Planner {
 }
 
 impl Record {
-    /// What one run found.
+    /// The record of one run: its anomalies outside cases, the features that it decided, and the outcomes of the sweep's cases
+    /// that finished. Cases that crashed the server are also put in `skip`.
     pub(crate) fn of(evaluation: &Evaluation, features: &FeatureSupport) -> Self {
         let mut record =
             Self { anomalies: anomalies(evaluation), features: decided(features), ..Self::default() };
@@ -110,8 +114,8 @@ impl Record {
         *self == Self::default()
     }
 
-    /// Merges in the record of a later run. Its cases and features replace their earlier outcomes. Anomalies accumulate, because
-    /// a race does not show in every run.
+    /// Merges in the record of a later run. Its cases and features replace their earlier outcomes, but a failure keeps its note.
+    /// Anomalies and skipped cases accumulate, the former because a race does not show in every run.
     pub fn absorb(&mut self, later: &Self) {
         let mut failures = later.failures.clone();
         for (id, failure) in &mut failures {
@@ -191,7 +195,7 @@ pub(super) fn is_recordable(finding: &Finding) -> bool {
     finding.verification != Verification::Refuted && finding.name() != SLO_MISSED
 }
 
-/// The names of the findings that belong to no case.
+/// The names of the anomalies that belong to no case, without missed objectives and findings that a verifier rejected.
 fn anomalies(evaluation: &Evaluation) -> BTreeSet<String> {
     let failures = case_outcomes(evaluation).filter_map(failure_of);
     let groups: BTreeSet<_> =

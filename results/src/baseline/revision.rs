@@ -1,5 +1,8 @@
 //! Reinterprets a failing case under the revision of the rules that its baseline was recorded with.
 //!
+//! The *baseline* records a system's known failures. A *case* is a short sequence of requests (*steps*) of the workload `api`.
+//! The *rules* decide which responses are wrong, and a release that adds or rewords one has a higher revision.
+//!
 //! This way, an unchanged server still passes its gate with a new release, and every recorded result is still compared.
 
 use std::borrow::Cow;
@@ -17,7 +20,8 @@ pub(super) fn newer_step<'c>(record: &Record, case: &'c CaseOutcome) -> Option<&
 }
 
 /// The case as the baseline's rules would have recorded it: without the wrong steps that only newer rules detect, and with
-/// reworded results in their old wording.
+/// reworded results in their old wording. With no wrong step left it passes, or is undecided if it did not finish. A case that
+/// `record` lacks is unchanged.
 pub(super) fn as_recorded<'c>(record: &Record, case: &'c CaseOutcome) -> Cow<'c, CaseOutcome> {
     let is_comparable =
         |failure: &&CaseFailure| !failure.revised.is_empty() && record.recorded.contains(&case.id);

@@ -1,4 +1,7 @@
 //! Compares anomalies and guarantees. An anomaly is a proof, so one instance makes it new, and no statistics apply.
+//!
+//! A is the baseline, and B the candidate. A *row* is one named test, with its runs. A *guarantee* is a documented behaviour of
+//! DynamoDB that an audit tests.
 
 use std::collections::BTreeSet;
 
@@ -9,7 +12,8 @@ use super::file::{AnomalyChange, AnomalyStatus, GuaranteeChange, GuaranteeStatus
 use super::input::{AnomalySummary, Row, Run};
 use crate::audit::{Answer, Asked};
 
-/// The anomalies of a row on either side, new ones first.
+/// For each anomaly name in a row of A or B, whether it is new, fixed, not retested or persists, in that order. A side that lacks
+/// the row is `None`.
 pub(super) fn compare(a: Option<&Row>, b: Option<&Row>) -> Vec<AnomalyChange> {
     let runs = a.into_iter().chain(b).flat_map(|row| &row.runs);
     let names: BTreeSet<&String> = runs.flat_map(|run| run.anomalies.keys()).collect_tree();
@@ -43,8 +47,8 @@ fn instances<'r>(row: Option<&'r Row>, name: &str) -> Vec<(&'r Run, &'r AnomalyS
     runs.filter_map(|run| Some((run, run.anomalies.get(name)?))).collect()
 }
 
-/// The objectives that B misses and A does not, if A misses some other one. All missed objectives share one anomaly name, so
-/// these would not appear as a new anomaly.
+/// The objectives that B misses and A does not, unless the miss is allowed. Empty if A misses none, since the miss is then a new
+/// anomaly. All missed objectives share one anomaly name, so these would otherwise go unnoticed.
 pub(super) fn newly_missed<'r>(a: Option<&Row>, b: Option<&'r Row>) -> BTreeSet<&'r String> {
     let known = instances(a, SLO_MISSED);
     let failed =
@@ -53,7 +57,8 @@ pub(super) fn newly_missed<'r>(a: Option<&Row>, b: Option<&'r Row>) -> BTreeSet<
     missed.filter(|objective| known.iter().all(|(run, _)| !run.missed.contains(objective))).collect_tree()
 }
 
-/// The guarantees whose results differ.
+/// The guarantees whose results differ between the audits `a` and `b`, including those that only one tested, each with the kind
+/// of change.
 pub(super) fn guarantees(a: &[Asked], b: &[Asked]) -> Vec<GuaranteeChange> {
     let answer = |audit: &[Asked], of: &Asked| {
         audit.iter().find(|other| other.workload == of.workload).map(|other| other.answer)

@@ -1,5 +1,9 @@
 //! Compares the performance figures of each row. Times and rates are compared as logarithms, availability directly.
 //!
+//! A is the baseline, and B the candidate. A *row* is one named test, with its runs. A *figure* is a measured quantity such as
+//! `read.p99`. The *noise floor* is the smallest standard deviation that is assumed between runs (`--noise`). A run is *starved*
+//! if growler was short of CPU.
+//!
 //! Runs under faults are paired if their seeds match. A single run's interval rests on six slices of it and the noise floor.
 //! Starved, vacuous and interrupted runs, figures with too few samples, and percentiles that fall on unserved requests in
 //! only some runs are not comparable. A vacuous run of B in which many requests failed is compared all the same.
@@ -35,7 +39,8 @@ const LOG_MAX: f64 = 14.0;
 /// With fewer runs on a side, all of B's are often worse than all of A's by chance.
 const RUNS_MIN: usize = 3;
 
-/// The figures of each pair of rows, and the number of those that have an interval.
+/// For each pair of rows, how each figure changed from A to B; empty if a side lacks the row or the workloads differ. Also
+/// returns the total number of figures that have a confidence interval.
 pub(super) fn compare(
     pairs: &[(Option<&Row>, Option<&Row>)],
     options: &Options,
@@ -87,7 +92,8 @@ fn estimates(a: &Row, b: &Row, options: &Options) -> Vec<Estimate> {
     figures.into_iter().map(estimate).collect()
 }
 
-/// Whether only one side ran scenarios, whose faults differ from timed ones in number and length.
+/// Whether only one side scheduled its faults by scenarios, which differ from timed faults in number and length. False if a
+/// side's options are unknown.
 pub(super) fn have_other_planners(a: &Row, b: &Row) -> bool {
     has_scenarios(a).zip(has_scenarios(b)).is_some_and(|(a, b)| a != b)
 }
@@ -134,8 +140,8 @@ fn difference(a: &Values, b: &Values, under_faults: bool, floor: f64) -> Result<
     }
 }
 
-/// Whether a side has a single run, and the sides' seeds differ. A seed fixes the fault plan, and different plans give different
-/// figures.
+/// Whether the sides' seeds differ and a side has only a single run. A seed fixes the fault plan, and different plans give
+/// different figures.
 fn has_other_faults(a: &Values, b: &Values) -> bool {
     a.seeds != b.seeds && a.seeds.len().min(b.seeds.len()) == 1
 }
@@ -253,7 +259,8 @@ impl Estimate {
         figure
     }
 
-    /// The outcome if one side has the worst possible value in all or most runs, and the other in none.
+    /// The outcome, and the rule that gives it, if one side's time is infinite or its rate is zero in all runs (for B also in
+    /// most), and the other's in none. `None` if no such rule applies, so that the interval decides.
     fn unbounded_outcome(&self) -> Option<(Outcome, Rule)> {
         use Frequency::{Always, Mostly, Never};
         let (a, b) = (&self.a, &self.b);
@@ -269,8 +276,9 @@ impl Estimate {
         }
     }
 
-    /// The outcome if even B's best run is clearly worse than A's worst. The interval can be too wide to show that: after
-    /// failures, which come in bursts, for two runs that differ, and among the many figures of a large suite.
+    /// The outcome if even B's best run is clearly worse than A's worst: `Regression` for availability, and otherwise
+    /// `Inconclusive`. `None` if it is not. `compared` is the number of figures that have an interval. The interval alone can be
+    /// too wide to show such a change: after bursts of failures, for two runs that differ, and in a large suite.
     fn steady_outcome(&self, difference: &Difference, compared: usize, options: &Options) -> Option<Outcome> {
         let metric = self.figure.metric;
         let by_badness =
@@ -305,12 +313,13 @@ fn limit(metric: Metric, options: &Options) -> f64 {
     }
 }
 
-/// The sign of a change for the worse.
+/// The sign of a change for the worse: -1 if higher values of the metric are better, and otherwise 1.
 fn worse(metric: Metric) -> f64 {
     if metric.higher_is_better() { -1.0 } else { 1.0 }
 }
 
-/// Gives a figure its interval, and the outcome that follows from it.
+/// Sets `figure.change` to the estimated change with its confidence interval, and `figure.outcome` to what follows from that.
+/// `compared` is the number of figures whose intervals must hold together.
 fn assess(
     figure: &mut FigureChange,
     difference: &Difference,

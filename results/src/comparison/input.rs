@@ -1,4 +1,7 @@
 //! Reads a run, a suite or an audit as rows of runs, and keeps only what is compared.
+//!
+//! A *row* is one named test, with its runs. A *side* is one of the two results that are compared. *Figures* are a run's
+//! performance measurements.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -97,8 +100,9 @@ pub(super) struct AnomalySummary {
 }
 
 impl Input {
-    /// Reads one side from a result directory, `<out>/latest`, or a file in such a directory. If `is_baseline` (side A), the
-    /// figures of runs with many failed requests are excluded.
+    /// Reads one side from a result directory, `<out>/latest`, or a file in such a directory. If `is_baseline` is set, the
+    /// figures of runs with many failed requests are excluded. If only one run of a row has figures, its history is read to fill
+    /// the row's `slices`.
     pub(super) fn read(path: &Path, is_baseline: bool) -> Result<Self, InputError> {
         let mut input = Self::of_path(path)?;
         for row in &mut input.rows {
@@ -269,7 +273,8 @@ impl Run {
         })
     }
 
-    /// Why its figures are not comparable, or what affects them.
+    /// Notes, each prefixed with the run's seed, on why its figures are not comparable or what affects them: failed requests,
+    /// deviations from the requested load, or a busy machine.
     pub(super) fn notes(&self) -> Vec<String> {
         let excluded = self.excluded.iter().map(|why| format!("not comparable: {why}"));
         let notes = self.performance.iter().flat_map(|figures| figures.notes.clone());

@@ -1,5 +1,9 @@
 //! The confidence interval of a difference between two means, with runs as the unit of replication.
 //!
+//! The two *sides* are A, the baseline, and B, the candidate. The *noise floor* is the smallest standard deviation that is
+//! assumed between runs (`--noise`). *Slices* are consecutive periods of a single run. A *margin* is half the width of an
+//! interval. `figures` is the number of intervals that must hold together.
+//!
 //! A side's mean varies for two reasons. First, its runs differ. Their spread shows this, but a few runs can agree by
 //! chance, so the spread counts as at least the noise floor. Second, its runs share the machine's state at that time. No
 //! spread within a side shows this, so the floor is added once more, and more runs do not reduce it.
@@ -22,14 +26,14 @@ const SLICES_MIN: usize = 3;
 /// The cap on degrees of freedom. Beyond it, Student's t is practically the normal distribution.
 const FREEDOM_MAX: f64 = 1000.0;
 
-/// One side's values: one per run, and for a single run those of its slices.
+/// One side's values of a measurement: one for each run, and for a single run also one for each of its slices.
 #[derive(Debug, Default)]
 pub(super) struct Sample {
     pub(super) runs: Vec<f64>,
     pub(super) slices: Vec<f64>,
 }
 
-/// B's mean minus A's.
+/// The estimate of B's mean minus A's, with its standard error and degrees of freedom.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Difference {
     pub(super) estimate: f64,
@@ -52,7 +56,7 @@ pub(super) fn mean(values: &[f64]) -> f64 {
     values.iter().sum::<f64>() / values.len() as f64
 }
 
-/// The estimated variance of the mean of two or more values, and its Welch-Satterthwaite term.
+/// The estimated variance of the mean of two or more values, and its term in the denominator of the Welch-Satterthwaite equation.
 fn observed(values: &[f64]) -> (f64, f64) {
     let (mean, n) = (mean(values), values.len() as f64);
     let variance = values.iter().map(|value| (value - mean).powi(2)).sum::<f64>() / (n - 1.0) / n;
@@ -119,7 +123,7 @@ impl Difference {
         quantile(self.freedom, figures) * self.error
     }
 
-    /// The margin that remains with any number of runs.
+    /// The margin that the noise floor alone gives, which no number of runs can reduce.
     pub(super) fn least_margin(&self, figures: usize) -> f64 {
         quantile(FREEDOM_MAX, figures) * self.floor
     }
@@ -131,8 +135,7 @@ impl Difference {
         quantile(FREEDOM_MAX, figures) * (floors * self.floor.powi(2) + variance).sqrt()
     }
 
-    /// How far past a threshold the true difference must be for the whole interval to be past it with a probability of about 90
-    /// %.
+    /// How far past a threshold the true difference must be for the whole interval to be past it about nine times in ten.
     pub(super) fn detectable(&self, figures: usize) -> f64 {
         self.margin(figures) + POWER_QUANTILE * self.error
     }

@@ -1,4 +1,7 @@
-//! A comparison as text and as HTML.
+//! Renders the result of `growler compare` as text and as HTML.
+//!
+//! A is the baseline, and B the candidate. A *row* is one named test, with its runs. A *figure* is a measured quantity such as
+//! `read.p99`. *Headline* figures are shown even if they did not change.
 
 use minijinja::value::Serde;
 use minijinja::{Value, context};
@@ -21,11 +24,13 @@ use crate::verdict::Verdict;
 
 const TEMPLATES: [(&str, &str); 1] = [("comparison.html", include_str!("comparison.html"))];
 
-/// The chart of an interval spans `CHART_FACTOR` in each direction, or for availability the difference `CHART_SHARE`.
+/// The factor that the chart of a time's or rate's interval spans in each direction.
 const CHART_FACTOR: f64 = 4.0;
+/// The difference that the chart of an availability's interval spans in each direction.
 const CHART_SHARE: f64 = 0.25;
 
-/// A change with its sign: `+102 %`, `×12`, `-1.50 points`.
+/// Formats a change with its sign: `+102 %`, `×12`, `-1.50 points`. `change` is a difference of fractions if `unit` is `Share`,
+/// and otherwise B / A - 1.
 fn signed(change: f64, unit: Unit) -> String {
     match unit {
         Unit::Share => format!("{:+.2} points", change * 100.0),
@@ -172,7 +177,8 @@ impl RowComparison {
         [first, others].map(|figures| figures.into_iter().map(FigureChange::view).collect())
     }
 
-    /// The runs and figures that are not comparable. Unless `all`, long lists of figures are cut short.
+    /// Notes on each side's runs, followed by the figures that are not comparable, grouped by reason. Unless `all` is set, long
+    /// lists of figures are cut short.
     fn notes(&self, all: bool) -> Vec<String> {
         let mut notes = Vec::new();
         for (letter, side) in [("A", &self.a), ("B", &self.b)] {
@@ -233,7 +239,7 @@ impl RowComparison {
 }
 
 impl Comparison {
-    /// A sentence about a row, with the row's name unless two runs are compared.
+    /// Returns `text` prefixed with the row's name, or unchanged if two single runs are compared.
     pub(super) fn in_row(&self, row: &RowComparison, text: &str) -> String {
         if self.kind == Kind::Run { text.to_owned() } else { format!("{}: {text}", row.name) }
     }
@@ -242,7 +248,8 @@ impl Comparison {
         self.rows.iter().flat_map(|row| &row.figures)
     }
 
-    /// What could have gone undetected, and how the intervals were computed.
+    /// Notes on how large a regression could have gone undetected, and on how the confidence intervals were computed. Empty if no
+    /// figure has an interval.
     pub(super) fn method(&self) -> Vec<String> {
         let mut notes = Vec::new();
         if self.compared == 0 {
@@ -294,7 +301,8 @@ impl Comparison {
         notes
     }
 
-    /// The builds and settings that differ, and whether a side is a shard or both are the same directory.
+    /// A warning for each way in which the comparison may mislead: both sides are the same directory, a side is only one shard of
+    /// a suite, or the builds or settings differ.
     #[must_use]
     pub fn warnings(&self) -> Vec<String> {
         let same = (self.a.path == self.b.path).then(|| "A and B are the same directory".to_owned());

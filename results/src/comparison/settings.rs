@@ -1,4 +1,4 @@
-//! Finds the settings that differ between the two sides.
+//! Finds the settings that differ between the two *sides* of `growler compare`. A *row* is one named test, with its runs.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -10,7 +10,7 @@ use super::file::{Builds, SettingChange};
 use super::input::{Input, Row};
 use crate::text::visible::without_secrets;
 
-/// The identity of growler's build, among a run's versions.
+/// The key under which a run's `versions` identify growler's build.
 const BUILD: &str = "growler-build";
 
 /// The builds of growler on each side, if they differ. `None` if a side recorded none, as earlier releases did not.
@@ -23,7 +23,8 @@ pub(super) fn builds(a: &Input, b: &Input) -> Option<Builds> {
     (a != b && !a.is_empty() && !b.is_empty()).then_some(Builds { a, b })
 }
 
-/// The differences in the rows that both sides have. Equal differences of several rows are listed once.
+/// The settings that differ in the rows that both sides have. A difference that several rows share is listed once, with their
+/// names, or with none if all rows have it.
 pub(super) fn compare(a: &Input, b: &Input) -> Vec<SettingChange> {
     let mut differences: BTreeMap<_, Vec<String>> = BTreeMap::new();
     let mut shared = 0;
@@ -48,8 +49,9 @@ pub(super) fn compare(a: &Input, b: &Input) -> Vec<SettingChange> {
     differences.into_iter().map(change).collect()
 }
 
-/// A row's options after defaults, its machine and its versions. Output paths, times and the ports of nodes that growler
-/// started are not among them.
+/// A row's settings as text, by dotted name: its options after defaults, its seeds, the suite's parallelism, its machine and its
+/// versions. Output paths, times and the ports of nodes that growler started are not among them. `None` if no run has a
+/// `test.json`.
 fn settings(input: &Input, row: &Row) -> Option<BTreeMap<String, String>> {
     let test = row.runs.iter().find_map(|run| run.test.as_ref())?;
     let mut all = test.options.clone();
@@ -77,8 +79,8 @@ fn settings(input: &Input, row: &Row) -> Option<BTreeMap<String, String>> {
     Some(flat)
 }
 
-/// Formats a setting's value without secrets. `None` for an option that is off, so that it equals an option that an earlier
-/// release did not have.
+/// Formats a setting's value without secrets. `None` for null, false and an empty list, so that an option that is off equals one
+/// that an earlier release did not have.
 fn text(value: &Value) -> Option<String> {
     match value {
         Value::Null | Value::Bool(false) => None,

@@ -1,4 +1,6 @@
 //! Recovers what earlier releases did not store: the facts of findings, the kinds of notes, and how a run ended.
+//!
+//! A finding's *facts* are the structured data behind its explanation, and its *proof* is the operations that it cites.
 
 use growler_checker::Options;
 use growler_checker::anomaly::Anomaly;
@@ -13,8 +15,8 @@ use growler_checker::verdict::{NOT_TESTED, Validity};
 use crate::files::test_file::TestFile;
 use crate::verdict::{Coverage, Results, RunEnd, Verdict};
 
-/// The findings with their facts, from repeating the checks that had any. Empty if the events are not a valid history of the
-/// run's model.
+/// Repeats the checks for which `results` has anomalies, and returns their findings, which have facts. Stored findings that none
+/// of these matches are diagnosed again and appended. Empty if the events are not a valid history of the run's model.
 pub(crate) fn recheck(events: &[Event], test: Option<&TestFile>, results: &Results) -> Vec<Finding> {
     let recorded = |name: fn(&TestFile) -> &String| test.map(name).filter(|name| !name.is_empty()).cloned();
     let mut options = Options::default();
@@ -40,8 +42,9 @@ pub(crate) fn recheck(events: &[Event], test: Option<&TestFile>, results: &Resul
     found
 }
 
-/// Prepares a `stored` finding for a new diagnosis, when the repeated checks have no match for it in `found`. It gets its last
-/// general name back, and a repeated append gets the facts of the finding that now covers it.
+/// Prepares a `stored` finding, for which the repeated checks' findings `found` have no match, to be diagnosed again. It is
+/// renamed to the last of its more general names. If it is about an append that a read returned twice, it takes the facts of the
+/// finding that now covers that append.
 fn prepare_merged(stored: &mut Finding, found: &[Finding]) {
     let Anomaly { kind, context, .. } = &mut stored.anomaly;
     // Each read that repeated one append was a finding of its own. Its diagram needs only the facts.
@@ -57,8 +60,8 @@ fn prepare_merged(stored: &mut Finding, found: &[Finding]) {
     }
 }
 
-/// The finding with the same proof as an anomaly. The same name is preferred but not required, because a later release may
-/// have corrected it.
+/// The finding of `check` that has the same key and operations as `anomaly`. The same name is preferred but not required, because
+/// a later release may have corrected it.
 pub(crate) fn matching<'f>(findings: &'f [Finding], check: &str, anomaly: &Anomaly) -> Option<&'f Finding> {
     let has_proof = |finding: &&Finding| {
         // A run knew its bank's initial total. Here the total comes from the first snapshot, which is added to the proof.
@@ -77,7 +80,8 @@ pub(crate) fn matching<'f>(findings: &'f [Finding], check: &str, anomaly: &Anoma
 }
 
 impl RunEnd {
-    /// Parses the notes of a release that stored only their text. Two kinds had a fixed form.
+    /// Converts the run's notes, which earlier releases stored only as text, to typed notes. Those on what was not tested and on
+    /// unmonitored nodes are recognized by their wording, and all others become remarks.
     pub(crate) fn released_notes(&self) -> impl Iterator<Item = Note> {
         self.notes.iter().map(|text| match text.strip_prefix(NOT_TESTED) {
             Some(rest) => Note::new(NoteKind::NotTested, rest),
@@ -88,8 +92,9 @@ impl RunEnd {
 }
 
 impl Results {
-    /// The end of a run that has results but no end in its `test.json`, as older releases wrote it. The recorded verdicts
-    /// that checking the history cannot reproduce are kept, with their text.
+    /// Reconstructs how the run ended, for an older release whose `test.json` does not record that. It carries over the
+    /// sensitivity, and with their reasons the verdicts that checking the history cannot reproduce: all but `pass`, `unknown`,
+    /// and a violation that is not about recovery or crashes.
     #[must_use]
     pub fn end(&self) -> RunEnd {
         let befell = |name: &str| self.checks.get(name).is_some_and(|c| c.valid == Validity::Invalid);

@@ -78,14 +78,16 @@ impl BaselineFile {
         self.others.contains_key("promises")
     }
 
-    /// Whether a release before 0.1.3 recorded it. Its runs keep that release's faults and load, so that they find nothing new on an
-    /// unchanged server.
+    /// Whether a release before 0.1.3 recorded any of its workloads, as a missing `planner` shows. Runs against such a baseline
+    /// keep that release's faults and load, so that they find nothing new on an unchanged server.
     #[must_use]
     pub fn is_older(&self) -> bool {
         self.workloads.values().any(|record| record.planner.is_none())
     }
 
-    /// The keys in the file at `path` that this release does not know, such as `workloads.api.skipped`.
+    /// The outermost keys in the file at `path`, from which `self` was read, that this release does not know, such as
+    /// `workloads.api.skipped`. Keys that have empty values or begin with `$` are ignored. Empty for an `audit.json` or an
+    /// unreadable file.
     #[must_use]
     pub fn unknown_keys(&self, path: &Path) -> Vec<String> {
         let written: Option<Value> = read_json(path).ok().flatten().filter(|_| !self.is_audit());
@@ -128,8 +130,8 @@ impl BaselineFile {
     }
 }
 
-/// Adds the dotted path of each key to `keys`, without array indexes. Keys with empty values are skipped, as they are when a file
-/// is written.
+/// Adds the dotted path of each key in `value` to `keys`, after the prefix `parent` and without array indexes. Keys with empty
+/// values are skipped, as they are when a file is written.
 fn collect_keys(value: &Value, parent: &str, keys: &mut BTreeSet<String>) {
     for element in value.as_array().into_iter().flatten() {
         collect_keys(element, parent, keys);
@@ -150,8 +152,8 @@ fn is_empty(value: &Value) -> bool {
     }
 }
 
-/// Locks the directory that contains `file`. The file itself cannot be locked because it is replaced, and a lock file would
-/// litter the user's repository.
+/// Waits for an exclusive lock on the directory that contains `file`, and holds it until the result is dropped. The file itself
+/// cannot be locked because it is replaced, and a lock file would litter the user's repository.
 fn lock_directory(file: &Path) -> Result<File, RunError> {
     let path = real(file.parent().unwrap_or(file));
     let locked = File::open(&path).and_then(|directory| -> io::Result<File> {

@@ -1,5 +1,8 @@
 //! Reads a run directory, to report on it or to check it again.
 //!
+//! A *long* history is too large for memory and is read from disk in chunks; only an *excerpt* of it is loaded. A *bare* history
+//! has no run directory. A finding's *facts* are the structured data behind its explanation.
+//!
 //! A report needs only the history. A missing or unreadable file leaves a note, because a partial report is better than
 //! none.
 
@@ -102,7 +105,7 @@ impl<'h> Contents<'h> {
         self.long().map_or(Operations::Short(self.operations), Operations::Long)
     }
 
-    /// The counts of all operations.
+    /// The numbers of operations by outcome, for the whole history even if only an excerpt is loaded.
     pub(crate) fn counts(&self) -> OpCounts {
         match (self.abridged, &self.results) {
             (Some(_), Some(results)) if self.long().is_none() => results.stats,
@@ -116,7 +119,8 @@ impl<'h> Contents<'h> {
         self.abridged.is_none_or(|(_, excerpt)| excerpt.has_all_of(anomaly.key.as_ref()))
     }
 
-    /// Reads everything but the history, which the caller has read.
+    /// Reads the files of a run, except for its `history`, which the caller has read. A missing or unreadable file adds to
+    /// `notes`, which become the result's. Fails only for a file from a newer release.
     pub(crate) fn read(
         run: &RunFolder,
         history: &'h History<'_>,
@@ -138,19 +142,23 @@ impl<'h> Contents<'h> {
         Ok(contents)
     }
 
-    /// Reads the leaders and the runs of maintenance commands. The history must be set, since it gives the run's end.
+    /// Reads from `run` which nodes were leaders and when maintenance commands ran, and adds notes on unreadable records. The
+    /// history must already be set, since it gives the run's end.
     pub(crate) fn read_node_records(&mut self, run: &RunFolder) {
         let end_ns = self.end_ns();
         self.leaders = leaders::read(run.path(), end_ns, &mut self.notes);
         self.maintenance = maintenance::read(run.path(), end_ns, &mut self.notes);
     }
 
-    /// The facts of an anomaly: the stored ones, or else those from checking the history again.
+    /// The facts of an anomaly that `check` reported: the stored ones, or else those from checking the history again.
+    /// `Facts::Unstated` if neither has any.
     pub(crate) fn facts(&self, check: &str, anomaly: &Anomaly) -> &Facts {
         self.with_facts(check, anomaly).map_or(&Facts::Unstated, |finding| &finding.facts)
     }
 
-    /// The finding that [`Self::facts`] come from.
+    /// The finding for an anomaly that `check` reported: the stored one if it has facts, or else the matching one from checking
+    /// the history again, which is done once. `None` if nothing matches, or a new check is needed and the anomaly cites no
+    /// operations or not all on its key are loaded.
     pub(crate) fn with_facts(&self, check: &str, anomaly: &Anomaly) -> Option<&Finding> {
         let stored = self.finding(check, anomaly);
         let again = || {
@@ -202,12 +210,13 @@ impl<'h> Contents<'h> {
         self.test.iter().flat_map(|test| &test.end).flat_map(|end| &end.crashed)
     }
 
-    /// The operation with this index, if the history has it.
+    /// The operation with this index, if it is among the loaded ones.
     pub(crate) fn operation(&self, index: u64) -> Option<&'h Operation<'h>> {
         self.operations.binary_search_by_key(&index, |op| op.index).ok().map(|at| &self.operations[at])
     }
 
-    /// The shown operations of an anomaly's proof, found by the indexes of their invocations.
+    /// The operations of an anomaly's counterexample that reports show, which may be only part of a long one. Those that are not
+    /// loaded are omitted.
     pub(crate) fn proof(&self, anomaly: &Anomaly) -> Vec<&'h Operation<'h>> {
         let position = |index| self.operations.binary_search_by_key(index, |op| op.invocation.index).ok();
         shown_proof(anomaly).iter().filter_map(position).map(|at| &self.operations[at]).collect()
@@ -247,7 +256,8 @@ fn optional<T: DeserializeOwned>(
     Ok(None)
 }
 
-/// Reads a run directory and passes it to `show`. An invalid history gives no operations, and a note.
+/// Reads a run directory, passes its contents to `show`, and returns the result. An invalid history gives no operations, and a
+/// note. Node logs that may hold secrets are marked as withheld.
 pub(crate) fn open<T>(
     run: &RunFolder,
     show: impl FnOnce(&Contents<'_>) -> Result<T, ReportError>,
@@ -281,8 +291,9 @@ pub(crate) fn open_with<T>(
     })
 }
 
-/// Calls `show` with the events that reports display (all of a short history, or an excerpt of a long one) and with the warnings
-/// about the history.
+/// Calls `show` with the history that reports display (all of a short one, or an excerpt of a long one around the findings in
+/// `results`), with the recording and the excerpt if it is one, and with warnings about the history. Fails if a long history
+/// cannot be read back, with an error that names `file`.
 pub(crate) fn with_shown<T>(
     recording: &Recording,
     file: &Path,
@@ -321,7 +332,7 @@ fn logs_may_hold_secrets(test: &TestFile) -> bool {
     test.logs_may_hold_secrets.unwrap_or(had_cluster_file)
 }
 
-/// The results of a run, which must exist.
+/// Reads a run's `results.json`. Fails with `NoResults` if there is none.
 pub(crate) fn results_of(run: &RunFolder) -> Result<Results, ReportError> {
     run.read_json(&run.results_json())?
         .ok_or_else(|| ReportError::NoResults(run.path().display().to_string()))
@@ -343,7 +354,7 @@ pub struct RecordedRun {
 }
 
 impl RecordedRun {
-    /// The run's notes.
+    /// The run's notes with their kinds. For an earlier release, which stored only their text, the kinds are inferred.
     #[doc(hidden)]
     #[must_use]
     pub fn notes(&self) -> Vec<Note> {
@@ -354,7 +365,8 @@ impl RecordedRun {
         }
     }
 
-    /// The run of a history, given as a file or a directory. `None` for a bare history.
+    /// Reads the run that a history belongs to. `history` is the path of its file or of the run directory. `None` if there is no
+    /// `test.json` beside it.
     ///
     /// # Errors
     /// [`RunError`] when a file of the run is unreadable or malformed.

@@ -1,4 +1,6 @@
 //! The details of a stored finding. The checker supplies those that a run did not store.
+//!
+//! *Details* are what a report needs to explain a finding, such as which response was wrong and what was expected instead.
 
 use growler_checker::anomaly::Anomaly;
 use growler_checker::finding::Facts;
@@ -31,8 +33,8 @@ impl Contents<'_> {
     }
 }
 
-/// Infers the initial balance of an account from a finding's expected total. The bank workload gives every account the same
-/// initial balance.
+/// Infers the initial balance of an account from a finding's expected total, since the bank workload gives every account the
+/// same. `None` for a finding without such a total, for a history without `test.json`, and if the total does not divide evenly.
 fn initial_balance(contents: &Contents<'_>, facts: &Facts) -> Option<Value> {
     use BankFacts::{FinalTotal, TornTransfer, WrongTotal};
     let Facts::Bank(
@@ -49,8 +51,8 @@ fn initial_balance(contents: &Contents<'_>, facts: &Facts) -> Option<Value> {
     (contents.test.is_some() && total.checked_rem(accounts)? == 0).then(|| (total / accounts).into())
 }
 
-/// The consistency model that was checked. Old results do not record it, but among them only `dynamodb-region` has the check
-/// `transfers`.
+/// The name of the consistency model that was checked. Old results do not record it, and give `dynamodb-region` if they have the
+/// check `transfers`, which only that model had. Otherwise they give an empty string.
 fn promise<'c>(contents: &'c Contents<'_>) -> &'c str {
     let has_transfers = contents.results.iter().any(|results| results.checks.contains_key("transfers"));
     if has_transfers && contents.promise().is_empty() { "dynamodb-region" } else { contents.promise() }

@@ -94,8 +94,8 @@ impl Kind {
         subdirectories.iter().any(|own| name == *own)
     }
 
-    /// Whether `directory` has this kind's main file, written by growler. The contents decide, because a user's own file may have
-    /// the same name.
+    /// Whether `directory` has this kind's main file (`test.json`, `suite.json` or `app.json`), written by growler. The contents
+    /// decide, because a user's own file may have the same name.
     fn is_recorded_in(self, directory: &Path) -> bool {
         let path = directory.join(self.record());
         if !path.is_file() {
@@ -122,7 +122,7 @@ pub struct ResultDirectory {
 }
 
 impl ResultDirectory {
-    /// Resolves a user's path, which may name a result directory or one of its standard files.
+    /// The result directory that `path` names, either directly or through one of its standard files. `None` for any other path.
     #[must_use]
     pub fn named(path: &Path) -> Option<Self> {
         let file = path.file_name().filter(|_| path.is_file());
@@ -135,7 +135,8 @@ impl ResultDirectory {
         file.is_none_or(|name| kind.has_file(name)).then(|| Self { path: directory.to_owned(), kind })
     }
 
-    /// The directory of the suite or audit that `path` names. An `audit.json` without a `suite.json` is only a baseline.
+    /// The directory of the suite or audit that `path` names, directly or through one of its files. `None` unless it has a
+    /// `suite.json`, since an `audit.json` alone is only a baseline.
     #[must_use]
     pub fn suite(path: &Path) -> Option<PathBuf> {
         let found = Self::named(path).filter(|found| matches!(found.kind, Kind::Suite | Kind::Audit))?;
@@ -148,8 +149,8 @@ impl ResultDirectory {
         Self::named(path).filter(|found| found.kind == Kind::App).map(|found| found.path)
     }
 
-    /// Whether `path` is one of a result directory's files, and so must not be overwritten. An absent file counts too, if growler
-    /// would later read it.
+    /// Whether `path` belongs to a result directory, and so must not be overwritten. That is true of any standard file name
+    /// directly in one, even if the file is absent, and of any existing file under a standard subdirectory such as `nodes`.
     #[must_use]
     pub fn owns(path: &Path) -> bool {
         let Some((name, parent)) = path.file_name().zip(path.parent()) else { return false };

@@ -122,7 +122,8 @@ pub(crate) struct Exchange {
 }
 
 impl Exchange {
-    /// Whether the report shows the exchange expanded by default.
+    /// Whether the report shows the exchange expanded by default: the finding cites its operation, and no other call of that
+    /// operation is more relevant.
     pub(crate) fn is_primary(&self) -> bool {
         self.role <= Role::Context && !self.secondary
     }
@@ -141,7 +142,8 @@ impl Exchange {
     }
 }
 
-/// The exchanges of the finding with this number, or why the run has none.
+/// The stored exchanges of `anomaly`, matched by its name and operations. Among several matches, it picks the one nearest to
+/// `number`, the finding's number in the report. The error tells the user why there are none.
 pub(crate) fn of_finding<'f>(
     file: Option<&'f ExchangesFile>,
     results: &Results,

@@ -38,7 +38,8 @@ struct Claim {
     node: String,
 }
 
-/// The tenures up to `end_ns`, ordered by start. Many runs have no such file, so only a damaged one gets a note.
+/// Reads the periods of leadership from the run `directory`, ordered by start. Those still open end at `end_ns`, and later lines
+/// are ignored. An unreadable, malformed or overlong file adds to `notes`. A missing one gives an empty list and no note.
 pub(crate) fn read(directory: &Path, end_ns: u64, notes: &mut Vec<String>) -> Vec<Tenure> {
     let mut bytes = Vec::new();
     match run_file::open(directory, FILE).and_then(|file| file.take(BYTES_MAX).read_to_end(&mut bytes)) {

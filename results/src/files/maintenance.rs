@@ -1,4 +1,6 @@
 //! Reads the runs of maintenance commands from `node-events.jsonl`.
+//!
+//! A *maintenance command* is an administrative command, such as moving a shard, that growler runs on a node during a test.
 
 use std::io::{self, BufRead, BufReader, Read};
 use std::path::Path;
@@ -34,8 +36,9 @@ struct Period {
     until: Option<i64>,
 }
 
-/// The runs of all commands, also those that failed: they may have done part of their work. One without an end lasts until
-/// `end_ns`.
+/// Reads up to `RUNS_MAX` runs of maintenance commands from the run `directory`, including those that failed, which may have done
+/// part of their work. One without an end lasts until `end_ns`. A missing or unreadable file gives none, and the latter adds to
+/// `notes`.
 pub(crate) fn read(directory: &Path, end_ns: u64, notes: &mut Vec<String>) -> Vec<MaintenanceRun> {
     let runs =
         run_file::open(directory, FILE).and_then(|file| parse(BufReader::new(file.take(BYTES_MAX)), end_ns));

@@ -1,5 +1,7 @@
 //! The logs in a run directory: `nodes/NODE/node.log` with its capture times, and `clients/*.log`.
 //!
+//! A *capture time* is when growler received a part of a node's output, in ns since the run began. `node.times` records them.
+//!
 //! A log may have gigabytes, so it is only read in byte ranges.
 
 use std::io::{self, Read, Seek, SeekFrom};
@@ -42,7 +44,8 @@ pub(crate) struct Log {
 }
 
 impl Logs {
-    /// Finds the logs. Names come from the directory itself, so no name in a run file is used as a path.
+    /// Finds the logs of nodes and clients in the run `directory`, and adds to `notes` if some are unreadable or exceed the
+    /// limits. Names come from the directory listing, so no name in a run file is used as a path.
     pub(crate) fn find(directory: &Path, notes: &mut Vec<String>) -> Self {
         let mut nodes = find(directory, "nodes", NODES_MAX, notes, |name| Some(name.join("node.log")));
         let times_bytes_max = TIMES_BYTES_MAX / nodes.len().max(1) as u64;
@@ -107,7 +110,8 @@ impl Log {
         self.times.get_or_init(read).as_ref()
     }
 
-    /// The lines that begin in a range of bytes. The caller bounds the range.
+    /// Reads the lines that begin in a range of bytes, which the caller must keep small. Fails if the log is withheld because it
+    /// may hold a secret.
     pub(crate) fn lines(&self, range: Range<u64>) -> io::Result<Vec<Line>> {
         if range.is_empty() {
             return Ok(Vec::new());
@@ -133,8 +137,9 @@ impl Log {
         Ok(lines)
     }
 
-    /// The last lines that the node logged before it exited at `exit_ns`. A stack trace may hide the cause, so if none of them is
-    /// a fatal message, the latest one from shortly before the exit is put in front.
+    /// The last `LAST_LINES` non-blank lines that the node logged before it exited at `exit_ns`, redacted and escaped. A stack
+    /// trace may hide the cause, so if none of them is a fatal message, the latest one from shortly before the exit is put in
+    /// front. Empty if the log cannot be read.
     pub(crate) fn last_lines(&self, exit_ns: u64) -> Vec<String> {
         let times = self.times().ok().filter(|times| times.time_of(0).is_some());
         let end = times.map_or(self.size, |times| times.length_at(exit_ns.saturating_add(CAPTURE_LAG_NS)));
@@ -150,14 +155,15 @@ impl Log {
     }
 }
 
-/// The last lines in the first `length` bytes of a node's log, redacted and escaped.
+/// The last few non-blank lines in the first `length` bytes of the node's log at `path`, redacted and escaped. If none is a fatal
+/// message, an earlier one may be put in front. Empty if the log cannot be read.
 #[must_use]
 pub fn last_log_lines(path: &Path, length: u64) -> Vec<String> {
     let Some((directory, name)) = path.parent().zip(path.file_name()) else { return Vec::new() };
     Log::new(String::new(), directory, name.into(), length).last_lines(u64::MAX)
 }
 
-/// How many lines of a node that exited are quoted.
+/// How many of its last log lines are quoted for a node that exited.
 const LAST_LINES: usize = 4;
 /// The bytes before a crash that are searched for its fatal line. A Go process prints the stack of every goroutine.
 pub(crate) const TAIL_BYTES: u64 = 1 << 20;
@@ -186,7 +192,7 @@ const FATAL: [&str; 12] = [
     "ASSERTION",
     "SIGSEGV",
 ];
-/// Lines with these words, in lower case, are kept in preference to others.
+/// The words, in lower case, that make a log line preferred when an excerpt must be shortened.
 const NOTABLE: [&str; 9] =
     ["leader", "elect", "master", "primary", "recover", "truncat", "corrupt", "panic", "fatal"];
 
@@ -231,7 +237,7 @@ impl Line {
         NOTABLE.iter().any(|word| text.contains(word))
     }
 
-    /// The line without times of day, so that repetitions are equal. Other numbers, such as terms, are kept.
+    /// The line's unredacted text without times of day, so that repetitions of a message are equal. Other numbers are kept.
     pub(crate) fn message(&self) -> String {
         let is_of_time = |c: char| c.is_ascii_digit() || matches!(c, ':' | '.' | ',');
         let mut message = String::with_capacity(self.raw.len());
@@ -289,14 +295,14 @@ impl Times {
         after.checked_sub(1).map_or(0, |last| self.entries[last].1)
     }
 
-    /// When the byte at this offset was captured.
+    /// When the byte at this offset was captured, in ns since the run began. `None` if the entries end before it.
     pub(crate) fn time_of(&self, offset: u64) -> Option<u64> {
         self.entries.get(self.entries.partition_point(|entry| entry.1 <= offset)).map(|entry| entry.0)
     }
 }
 
-/// When the byte at this offset of a node's log was captured. It can be called while the run is still writing the log and
-/// `node.times`.
+/// When the byte at this offset of the node's log at `log` was captured, in ns since the run began. `None` if `node.times` is
+/// unreadable or does not cover that byte yet. It can be called while the run is still writing both files.
 #[must_use]
 pub fn capture_time(log: &Path, offset: u64) -> Option<u64> {
     let file = std::fs::File::open(log.with_extension("times")).ok()?;

@@ -14,7 +14,8 @@ impl BusyTime {
 }
 
 impl ServiceVerdict {
-    /// The verdict that `test.json` stores. For a run of an earlier release, it is derived from the older fields.
+    /// The recovery probes that the run's system missed, and the circumstances that may excuse findings, as `test.json` stores
+    /// them. For a run of an earlier release, they are derived from `end` and the older fields.
     #[must_use]
     pub fn of(test: &TestFile, end: &RunEnd) -> Self {
         if let Some(stored) = &test.service {
@@ -31,7 +32,8 @@ impl ServiceVerdict {
     }
 }
 
-/// One recovery record for each round of probes that followed a heal.
+/// One recovery record for each round of probes, the requests that test whether the system serves again, that followed a heal.
+/// The system counts as recovered when the last probe of the round succeeded.
 #[must_use]
 pub fn recoveries(events: &[NodeEvent]) -> Vec<Recovery> {
     let rounds = events.iter().filter_map(|event| match event {

@@ -20,7 +20,8 @@ pub enum PhaseKind {
 }
 
 impl PhaseKind {
-    /// How long the load ran, with its warm-up. None if the main phase never began.
+    /// The time from the start of the warm-up, if there was one, to the end of the main phase, in ns. `None` without a main
+    /// phase.
     pub(crate) fn load_ns(timings: &Timings) -> Option<u64> {
         let main = Self::Main.find(timings)?;
         let first = Self::WarmUp.find(timings).unwrap_or(main);

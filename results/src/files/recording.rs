@@ -1,5 +1,7 @@
 //! Loads a history for a command: into memory if it is short, and otherwise into a temporary file.
 //!
+//! A history is *long* if it exceeds its *allowance*, the memory that it may take. Only a sample of it then stays in memory.
+//!
 //! To follow a long history, read this module, `history/long.rs`, `history/temporary_file.rs` and the checker's
 //! `evaluation/batches.rs`. In the checker, `history/key_groups.rs`, `transactions/composition.rs` and `accounting/checks.rs`
 //! define what may be split or truncated. The harness's `end/guard.rs` and `files/write_permit.rs` handle work that must be
@@ -26,7 +28,8 @@ use crate::verdict::{Outcomes, Results};
 /// How many of a history's first events are used to predict which checks it needs.
 const HEAD_EVENTS: usize = 20_000;
 
-/// A history that was read. The default is a placeholder for one that could not be read.
+/// A loaded history: its events in memory, or for a long one a temporary file and a sample. The default is a placeholder for one
+/// that could not be read.
 #[derive(Debug, Default)]
 pub struct Recording {
     /// All events of a short history, or the sample of a long one.
@@ -53,7 +56,7 @@ pub enum RecordingError {
     Disk(String),
 }
 
-/// How a history is read.
+/// The options for loading a history.
 #[derive(Clone, Copy)]
 pub struct Reading<'a> {
     /// How much of it may be in memory.
@@ -102,7 +105,8 @@ impl Reading<'_> {
     }
 }
 
-/// Whether one group of keys has over half of the operations, as it does if transactions replace their keys one at a time.
+/// Whether over half of the operations belong to one group of keys, where keys that an operation uses together are in the same
+/// group. Such a history cannot be usefully split by key.
 fn is_mostly_one_group(events: &[Event]) -> bool {
     let operations = pair(events).unwrap_or_default();
     let mut groups = KeyGroups::default();
@@ -135,7 +139,8 @@ impl Recording {
         intake.finish(warnings, false)
     }
 
-    /// All operations of the history. `paired` must be the operations of [`Self::events`].
+    /// All operations of the history: those in the temporary file if it is long, and otherwise `paired`, which must be the
+    /// operations of [`Self::events`].
     #[must_use]
     pub fn operations<'a>(&'a self, paired: &'a [Operation<'a>]) -> Operations<'a> {
         self.long.as_ref().map_or(Operations::Short(paired), Operations::Long)
@@ -147,7 +152,8 @@ impl Recording {
         self.long.as_ref().is_some_and(|long| long.extent().is_cut)
     }
 
-    /// Checks that everything derived from its [`Operations`] so far is complete.
+    /// Checks that no read of a long history's temporary file has failed so far, which would leave results computed from its
+    /// [`Operations`] incomplete. Always succeeds for a short history.
     ///
     /// # Errors
     /// If its temporary file could not be read.
@@ -165,7 +171,8 @@ impl Recording {
             .map_or(Cow::Borrowed(&self.events), |excerpt| Cow::Owned(excerpt.events)))
     }
 
-    /// The excerpt of a long history for the findings in `results`. `None` for a short history.
+    /// The part of a long history that reports need for the findings in `results`, read from the temporary file. `None` for a
+    /// short history.
     pub(crate) fn excerpt(&self, results: Option<&Results>) -> Result<Option<Excerpt>, String> {
         let Some(long) = &self.long else { return Ok(None) };
         let numbered = results.into_iter().flat_map(Results::numbered).map(|(_, anomaly)| anomaly);
@@ -206,7 +213,8 @@ impl<'a> Intake<'a> {
         }
     }
 
-    /// Adds the next block of events, and leaves `events` empty.
+    /// Adds the next block of events, and leaves `events` empty. It counts their outcomes, reports the progress, and moves the
+    /// history to a temporary file if it now exceeds the allowance.
     pub(crate) fn take(&mut self, events: &mut Vec<Event>) -> Result<(), RecordingError> {
         self.outcomes.add(events, self.reading.is_refusal);
         (self.reading.progress)(self.outcomes.counts().ops);
@@ -228,8 +236,8 @@ impl<'a> Intake<'a> {
         }
     }
 
-    /// Switches to the allowance for indivisible histories if it applies, and returns whether the events may stay in memory.
-    /// Moving such a history to disk gains nothing, because a check would load all of it again.
+    /// Switches, at most once, to the larger allowance for a history that some check needs whole. Returns whether it switched and
+    /// the events now fit. Moving such a history to disk gains nothing, because that check would load all of it again.
     fn extend_allowance(&mut self) -> bool {
         let Some(extension) =
             self.extension.take().filter(|_| self.reading.needs_whole_history(&self.events))
@@ -252,7 +260,8 @@ impl<'a> Intake<'a> {
         std::mem::take(&mut self.events).into_iter().try_for_each(|event| writer.push(event)).map_err(failed)
     }
 
-    /// Completes the recording. `is_cut` says that the file has more events than were read.
+    /// Completes the recording, which gets these `warnings`. `is_cut` says that the file has more events than were read; the
+    /// history is then stored as a long one, whatever its size.
     pub(crate) fn finish(mut self, warnings: Vec<String>, is_cut: bool) -> Result<Recording, RecordingError> {
         // Only a long history can be marked as cut, and that mark prevents a passing verdict.
         if is_cut && self.writer.is_none() {

@@ -1,4 +1,6 @@
 //! The changes other than faults that growler made during a finding's moment: maintenance commands, and a new index.
+//!
+//! The *moment* is the period from the write that was missed to the wrong response.
 
 use std::collections::BTreeSet;
 
@@ -79,8 +81,8 @@ fn overlaps(one: Span, other: Span) -> bool {
     one.0 <= other.1 && other.0 <= one.1
 }
 
-/// The total length of the start times at which a moment as long as `span` would overlap one of `periods`, in nanoseconds. The
-/// smaller it is, the less likely an overlap is a coincidence.
+/// The total length of the start times at which a moment as long as `span` would overlap one of `periods`, in nanoseconds, summed
+/// over the periods. The smaller it is, the less likely an overlap is a coincidence.
 fn coverage(periods: impl Iterator<Item = Span>, span: Span) -> u64 {
     let length = |(from, to): Span| to.saturating_sub(from);
     periods.map(|period| length(period).saturating_add(length(span))).fold(0, u64::saturating_add)

@@ -1,4 +1,6 @@
 //! The kills, power losses and failed syncs that came before a finding, and the disk calls at which they struck.
+//!
+//! Here a *crash* is such a fault, if it killed a node or lost its data. A `Crash` is a node's unexpected exit.
 
 use growler_checker::history::POLL;
 use growler_checker::internal::IndexSort;
@@ -15,7 +17,8 @@ use crate::verdict::Crash;
 const NAMED_MAX: usize = 3;
 const CHARS_MAX: usize = 200;
 
-/// The crashes between the last observation of the right state and the wrong response. If there are none, the last recent one.
+/// The crashes between the last observation of the right state and the wrong response of a finding whose operations are `steps`.
+/// If there are none, the last one or two that ended at most `RECENT_NS` before the first step.
 pub(super) fn before_response<'a>(
     contents: &'a Contents<'a>,
     details: &Details,
@@ -28,13 +31,14 @@ pub(super) fn before_response<'a>(
     between_or_last(crashes, right_ns, first_ns.saturating_sub(RECENT_NS))
 }
 
-/// The last faults that killed the crashed node or lost its data. There is no time limit, because a node that stays down may be
-/// noticed much later.
+/// The last fault that killed the exited node or lost its data, preceded by the one before it if the two overlap. There is no
+/// time limit, because a node that stays down may be noticed much later.
 pub(super) fn before_exit<'a>(contents: &'a Contents<'a>, crash: &Crash) -> Vec<&'a FaultEntry> {
     last_series(crashes_until(contents.faults(), crash.at_ns, |fault| has_hit(fault, &crash.node)))
 }
 
-/// The last crashes before an outage that began at `began_ns`, if they are recent.
+/// The last crash before an outage that began at `began_ns`, preceded by the one before it if the two overlap. Crashes that ended
+/// more than `RECENT_NS` before the outage are omitted.
 pub(super) fn before_outage<'a>(
     faults: impl Iterator<Item = &'a FaultEntry>,
     began_ns: u64,
@@ -44,7 +48,8 @@ pub(super) fn before_outage<'a>(
     crashes
 }
 
-/// A clause that says where the crashes struck. `None` unless at least one struck at a disk call.
+/// A clause that says when each crash struck and at which disk call. Of more than `NAMED_MAX`, it describes the first and the
+/// last. `None` unless at least one struck at a disk call.
 pub(super) fn clause(crashes: &[&FaultEntry]) -> Option<String> {
     crashes.iter().find_map(|crash| crash.crash_point())?;
     if let [first, .., last] = crashes
@@ -61,7 +66,8 @@ fn describe(crash: &FaultEntry) -> String {
     displayed(&format!("the {} at {} struck {place}", crash.fault, seconds(start(crash))), CHARS_MAX)
 }
 
-/// The start of the last operation that saw the right state, and the end of the first wrong response.
+/// The period in which the state went wrong, in ns: from the start of the last operation that saw the right state to the end of
+/// the first wrong response, or `u64::MAX` if that has none. `None` if no wrong response is known.
 fn turning_point(contents: &Contents<'_>, details: &Details, steps: &[Step<'_>]) -> Option<(u64, u64)> {
     if let Some(reads) = element_reads(contents, details) {
         return Some((reads.last_right.unwrap_or(reads.cause).start_ns(), reads.first_wrong.end_ns()?));
@@ -95,7 +101,8 @@ fn crashes_until<'a>(
     crashes
 }
 
-/// The crashes from `since_ns` on. If there are none, `last_series` of those that ended no sooner than `earliest_ns`.
+/// The crashes that lost data at or after `since_ns`. If there are none, the last of those that ended no sooner than
+/// `earliest_ns`, preceded by the one before it if the two overlap. `crashes` must be in order of time.
 fn between_or_last(crashes: Vec<&FaultEntry>, since_ns: u64, earliest_ns: u64) -> Vec<&FaultEntry> {
     let (mut crashes, later): (Vec<_>, Vec<_>) =
         crashes.into_iter().partition(|crash| time_of_loss(crash) < since_ns);

@@ -53,7 +53,7 @@ pub(super) fn of(
     Some(span(start.unwrap_or(wrong), wrong))
 }
 
-/// The write that one of two diverged replicas missed. The final reads that prove a divergence come long after it.
+/// The write that one of two diverged replicas missed. `None` if `facts` are not about a divergence, or the write is unknown.
 pub(crate) fn missed_write<'h>(contents: &Contents<'h>, facts: &Facts) -> Option<&'h Operation<'h>> {
     let write = match facts {
         Facts::Eventual(
@@ -65,7 +65,8 @@ pub(crate) fn missed_write<'h>(contents: &Contents<'h>, facts: &Facts) -> Option
     contents.operation(write.index()?)
 }
 
-/// The earliest wrong response. A rollback takes two responses to prove, and either may be the earlier one.
+/// The operation with the finding's wrong response. A rollback of a register takes two responses to prove, and the one that was
+/// invoked first is returned.
 fn first_wrong<'h>(contents: &Contents<'h>, facts: &Facts, details: &Details) -> Option<&'h Operation<'h>> {
     let again = match facts {
         Facts::Register(RegisterFacts::RolledBack { again, .. }) => again.index(),
@@ -80,7 +81,8 @@ pub(super) fn has_elements(contents: &Contents<'_>) -> bool {
     matches!(contents.model(), Some("set" | "cart"))
 }
 
-/// The reads that show when an element went wrong. The counterexample of a lost element may have only its add and a final read.
+/// The reads that show when a set's element went wrong, found in the whole history, since the counterexample may have only its
+/// add and a final read. `None` unless the finding is about an element that is missing, or present after its removal.
 pub(super) fn element_reads<'h>(contents: &Contents<'h>, details: &Details) -> Option<ElementReads<'h>> {
     let Some(Expected::Elements(compared)) = &details.expected else { return None };
     ElementReads::of(contents, &compared.subject, contents.operation(compared.read)?)

@@ -1,4 +1,6 @@
-//! Lists when the faults and changes of a finding's moment began and ended, so that a reader can place them among its operations.
+//! Lists when the faults and changes of a finding's moment began and ended, for comparison with the times of its operations.
+//!
+//! The *moment* runs from the missed write to the wrong response. *Changes* are maintenance commands and index creations.
 
 use std::cmp::Reverse;
 
@@ -24,8 +26,8 @@ impl Situation<'_> {
     }
 }
 
-/// Lists the periods in order. Of too many, it keeps the first to begin and the last to end, since a moment runs from a write to a
-/// wrong response.
+/// Formats the named periods in order of time. Of more than `PERIODS_MAX`, it keeps the first to begin and those that end last,
+/// and counts the rest. `None` if there are none.
 fn describe(mut periods: Vec<(Span, String)>) -> Option<String> {
     periods.sort();
     let omitted = periods.len().saturating_sub(PERIODS_MAX);

@@ -9,12 +9,13 @@ use crate::text::words::{counted, displayed, grouped, join_and, seconds};
 
 const PATH_CHARS_MAX: usize = 120;
 
-/// What one disk lost.
+/// The file changes that one node lost in one fault.
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
 struct NodeLoss {
     file_systems: Vec<String>,
     changes: Vec<Change>,
+    /// The number of lost changes that `changes` does not list.
     omitted: u64,
 }
 
@@ -37,8 +38,8 @@ fn losses(fault: &FaultEntry) -> BTreeMap<String, NodeLoss> {
     Deserialize::deserialize(&fault.evidence["undone"]).unwrap_or_default()
 }
 
-/// For each kind of change (call and site), the number of a run's faults that lost one. Rare changes are shown first, because
-/// what every power loss undoes seldom explains a failure.
+/// For each kind of file change, the number of a run's faults that lost one. A kind is a system call and a path without its
+/// numbers and random parts. Rare changes are shown first, because what every power loss undoes seldom explains a failure.
 #[derive(Debug)]
 pub(crate) struct Rarity(BTreeMap<(String, String), usize>);
 
@@ -76,8 +77,9 @@ impl Rarity {
         sentences.into_iter().map(|(_, sentence)| sentence).collect()
     }
 
-    /// A sentence such as `the power-loss at 3.000 s undid, as XFS could: the unlink of a on n1; …`, with the count of its rarest
-    /// change for sorting. `None` if the fault lost nothing.
+    /// Describes up to `named_max` changes that `fault` undid on `node`, or on any node: `the power-loss at 3.000 s undid, as XFS
+    /// could: the unlink of a on n1; …`. Also returns, for sorting, how many faults lost the first change that it names. `None`
+    /// if it undid nothing there.
     fn sentence(&self, fault: &FaultEntry, node: Option<&str>, named_max: usize) -> Option<(usize, String)> {
         let mut losses = losses(fault);
         losses.retain(|name, _| node.is_none_or(|node| node == name));
@@ -117,7 +119,7 @@ fn imitated(losses: &BTreeMap<String, NodeLoss>) -> String {
     format!(", as {} could", displayed(&join_and(&common, "or"), PATH_CHARS_MAX))
 }
 
-/// Describes one change, and the nodes that lost it.
+/// Describes one lost change and names the nodes that lost it. `lost` has an entry for each node, and must not be empty.
 fn describe(lost: &[Lost<'_>]) -> String {
     let (_, change) = lost[0];
     let path = displayed(&change.path, PATH_CHARS_MAX);

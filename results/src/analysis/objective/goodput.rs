@@ -1,4 +1,4 @@
-//! The check `goodput`: whether the rate of served requests recovered after each surge.
+//! The check `goodput`: whether the rate of served requests recovered after each surge, a temporary rise in load.
 
 use growler_checker::anomaly::METASTABLE_FAILURE;
 use growler_checker::finding::Note;
@@ -7,7 +7,8 @@ use crate::analysis::performance::SurgeOutcome;
 use crate::verdict::figures::GOODPUT;
 use crate::verdict::{VerdictInput, run_finding, run_report};
 
-/// Adds the check `goodput`. Returns why it is undecided, if it is.
+/// Adds the check `goodput` to `input`, with a finding for each metastable failure. Returns why the check is undecided, if it has
+/// no finding and a surge's outcome is doubtful or the last surge's was not observed.
 pub(super) fn add_goodput(input: &mut VerdictInput, surge_outcomes: &[SurgeOutcome]) -> Option<String> {
     let (mut failures, mut returns, mut doubts, mut unobserved) =
         (Vec::new(), Vec::new(), Vec::new(), Vec::new());

@@ -1,4 +1,6 @@
-//! What objectives are decided from, and how many requests are beyond a limit.
+//! The inputs for deciding objectives (`--slo`), and counts of the requests that violate their limits.
+//!
+//! Growler's *own delay* is the latency that the harness itself adds when it is short of CPU.
 
 use super::Objective;
 use crate::analysis::performance::for_each_sample;
@@ -24,7 +26,7 @@ pub(super) struct Beyond {
     pub(super) certain: u64,
 }
 
-/// A percentile of growler's own delay.
+/// A percentile of growler's own delay, and the number of slow requests that a delay of that length cannot explain.
 struct DelayBound {
     permille: u64,
     delay_ns: u64,
@@ -47,12 +49,13 @@ impl Observations<'_, '_> {
         self.test.and_then(|test| test.outside_cpu.as_ref()).is_some_and(|cpu| !cpu.busy.is_empty())
     }
 
-    /// Growler's own delay at the percentile of a latency.
+    /// Growler's own delay at the percentile `metric`, such as `p99`. It is 0 if none was recorded.
     pub(super) fn delay_ns(&self, metric: Metric) -> u64 {
         self.test.and_then(|test| test.pacing.as_ref()).map_or(0, |pacing| pacing.delay_ns(metric))
     }
 
-    /// Counts the requests that violate an objective on latency or availability.
+    /// Counts the requests that violate an objective on latency or availability, in all and without those that a shortage of CPU
+    /// can explain. `measured` is the run's value of the objective's figure.
     pub(super) fn beyond(&self, objective: &Objective, measured: Measurement) -> Beyond {
         let figure = objective.figure();
         if figure.metric != Metric::Availability {

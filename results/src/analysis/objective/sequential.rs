@@ -1,4 +1,4 @@
-//! Decides an objective from the counts of any number of windows.
+//! Decides an objective (`--slo`) from the counts of any number of *windows*, the consecutive runs of `growler watch`.
 //!
 //! A watch evaluates its objectives after every window, indefinitely, so comparing a figure with its limit would raise false
 //! alarms: if 0.5 % of the requests are slow, one in 15 windows of 300 requests has a slow p99. Instead, each decision needs a
@@ -26,11 +26,13 @@ const LIKELY: f64 = 7.0;
 /// The most windows that are stored separately. Older ones are merged.
 const WINDOWS_MAX: usize = 256;
 
-/// The sum of some windows.
+/// The counts of one or more windows, added up.
 #[derive(Debug, Clone, Copy, Default)]
 struct Sum {
     samples: f64,
+    /// The number of bad samples, or for a throughput the number of served requests.
     observed: f64,
+    /// What `observed` would be if the system were exactly at the limit.
     expected: f64,
 }
 
@@ -87,7 +89,7 @@ impl Period {
     }
 }
 
-/// What the latest windows have shown.
+/// A decision on an objective, proven by the latest windows.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Decision {
     /// The objective is met. The string describes the counts that show it.
@@ -96,7 +98,7 @@ pub enum Decision {
     Missed(String),
 }
 
-/// The state of one objective in a watch. Its size is bounded.
+/// A sequential statistical test of one objective, fed one window at a time. Its memory use is bounded.
 #[derive(Debug, Clone)]
 pub struct SequentialTest {
     metric: Metric,
@@ -129,7 +131,8 @@ impl SequentialTest {
         self.divergence(measured) > 0.0 && self.divergence(certain) <= 0.0
     }
 
-    /// Adds the next window, and returns a decision if the windows now support one.
+    /// Adds the next window and updates the status. Returns a decision if the windows now prove one, even if it repeats the last.
+    /// The windows that proved it are then discarded.
     pub fn add(&mut self, counts: &WindowCounts) -> Option<Decision> {
         let [measured, certain] = sums(counts);
         self.measured.push(measured);

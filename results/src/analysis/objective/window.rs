@@ -1,4 +1,5 @@
-//! What one window of a watch adds to the decision on an objective. [`super::sequential`] makes the decision.
+//! What one *window*, a single run of `growler watch`, adds to the decision on an objective. [`super::sequential`] makes the
+//! decision.
 
 use super::observations::{Beyond, Observations};
 use super::sequential::{Decision, SequentialTest};
@@ -32,7 +33,9 @@ pub(super) fn reconsider(evaluation: &mut Evaluation, objective: &Objective, see
     evaluation.counts = Some(counts);
 }
 
-/// A window's counts for one objective. `alone` is the status that the window would have as a single run.
+/// A window's counts for one objective: the samples, the bad ones (for a throughput, the served requests) as measured and as
+/// certainly due to the system, and the number expected at the limit. `alone` is the status that the window would have as a
+/// single run.
 fn counts(
     objective: &Objective,
     seen: &Observations<'_, '_>,

@@ -23,7 +23,8 @@ use crate::verdict::{FailedRequests, RunEnd};
 /// succeed, which may be just before all clients do.
 const FAILED_MIN_AMID_FAULTS: u64 = 20;
 
-/// The failures of the main phase that no fault explains, if they are many.
+/// Counts the main phase's failed requests that no fault explains, and names their most frequent error. `None` if they are too
+/// few to report, if no load ran, or if the run had faults but `plan` is missing.
 pub(crate) fn failed_requests(
     operations: Operations<'_>,
     test: &TestFile,
@@ -86,7 +87,7 @@ pub(crate) fn failed_requests(
     })
 }
 
-/// When nodes were corrupted, and which.
+/// The start time, in ns, and the target nodes of each `corrupt` fault that took effect.
 fn corruptions(plan: Option<&PlanFile>) -> Vec<(u64, &[String])> {
     let faults = plan
         .into_iter()

@@ -1,7 +1,8 @@
 //! Decides which misses can be explained by the CPU use of processes outside the run
 //! (`docs/guides/performance.md#busy-machines`).
 //!
-//! Only a miss is ever changed, and only into an undecided result.
+//! A *miss* is a missed objective or deadline. Only a miss is ever changed, and only into an undecided result. Time is *affected*
+//! if those processes kept the machine busy then, and so is a request that overlaps such time.
 //!
 //! | miss | undecided if |
 //! |---|---|
@@ -61,8 +62,9 @@ impl BusyTime {
         measure::period(&load, load.period.clone())
     }
 
-    /// Like `figures_at_best`, for the tables of `noisy-neighbour`. Requests before the noise are left unchanged, because a
-    /// better baseline would make the ratios worse.
+    /// The figures of the quiet and noisy tables of the workload `noisy-neighbour`, if each affected request had been served at
+    /// once. Requests from before the noisy table's load began are left unchanged, because a better baseline would make the
+    /// ratios worse.
     fn noise_at_best(&self, load: Load<'_>, tables: &Neighbours) -> Performance {
         let adjust = |request: Request| {
             if request.due_ns < tables.noise_ns[0] || !self.affects(&request) {
@@ -119,7 +121,8 @@ impl Interference {
         Self { busy, load }
     }
 
-    /// Makes a missed objective undecided if a quiet machine might have met it.
+    /// Makes a missed objective undecided if an idle machine might have met it, and appends the reason to its explanation.
+    /// `is_met` says whether a value of `figure` meets the objective.
     pub(crate) fn excuse(&self, evaluation: &mut Evaluation, figure: &Figure, is_met: impl Fn(f64) -> bool) {
         let (Status::Missed, Some(measured), Some(load), Some(why)) =
             (evaluation.status, evaluation.measured, &self.load, self.busy.describe())
@@ -134,7 +137,8 @@ impl Interference {
 }
 
 impl AffectedLoad {
-    /// The best value that a figure might have had on a quiet machine.
+    /// The best value that a figure might have had on an idle machine, given its `measured` value. If it was affected but cannot
+    /// be bounded, that is 0 or infinity. `None` if the figure was not measured, or cannot be bounded and was not affected.
     fn at_best(&self, figure: &Figure, measured: f64) -> Option<f64> {
         // The value for a figure that cannot be bounded: the best possible one.
         let best = if figure.metric.higher_is_better() { f64::INFINITY } else { 0.0 };

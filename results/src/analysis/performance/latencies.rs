@@ -7,7 +7,7 @@ use crate::plan::PlanFile;
 use crate::verdict::busy_time::BusyTime;
 use crate::verdict::figures::{BASELINE, Figure, NOISY, QUIET, Scope};
 
-/// One request of a figure.
+/// The latency of one request, from the time when it was due.
 pub(crate) struct Sample {
     /// Infinite if it was not served.
     pub(crate) latency_ns: f64,
@@ -15,7 +15,8 @@ pub(crate) struct Sample {
     pub(crate) was_busy: bool,
 }
 
-/// Visits the requests that `figure` is computed from.
+/// Calls `visit` for each request that `figure`, such as `read.p99`, is computed from. Arrivals that were still unsent when the
+/// load ended count too, with their wait as latency. Does nothing if no load ran.
 pub(crate) fn for_each_sample(
     operations: Operations<'_>,
     test: Option<&TestFile>,

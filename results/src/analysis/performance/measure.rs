@@ -1,4 +1,6 @@
-//! The figures of a period of a load.
+//! Computes the *figures* (latency percentiles, throughput, availability, recovery time) for one period of a run's load.
+//!
+//! A figure's *scope* is the whole period, the time outside faults, or the time during faults and their recoveries.
 
 use std::ops::Range;
 
@@ -21,6 +23,7 @@ const LATE_NS: u64 = 10_000_000;
 /// Growler is also short of CPU if it stalls once for this long, which makes requests time out.
 const STALL_NS: u64 = 1_000_000_000;
 
+/// The latencies and counts of a group of requests.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Tally {
     latencies: Histogram,
@@ -84,7 +87,8 @@ fn nanoseconds(time: u64) -> f64 {
     if time == NEVER { f64::INFINITY } else { time as f64 }
 }
 
-/// The figures of the requests that were sent in `period`.
+/// The figures of the requests that were sent in `period`, in ns, for each kind of operation and for all together. Throughput
+/// counts the served requests that ended in it. The scopes other than the whole period are present only if it has faults.
 pub(super) fn period(load: &Load<'_>, period: Range<u64>) -> Performance {
     let duration_ns = period.end - period.start;
     let within = |&(from, to): &(u64, u64)| to.min(period.end).saturating_sub(from.max(period.start));
@@ -125,7 +129,8 @@ pub(super) fn period(load: &Load<'_>, period: Range<u64>) -> Performance {
     performance
 }
 
-/// For each kind of operation: the requests outside fault windows, and those inside.
+/// For each kind of operation, the tallies of the period's requests outside faults and during them. The noisy table of
+/// `noisy-neighbour` is excluded.
 fn tallies(load: &Load<'_>, period: &Range<u64>) -> Vec<[Tally; 2]> {
     let mut tallies: Vec<[Tally; 2]> = vec![[Tally::new(load), Tally::new(load)]; load.sent.kinds.len()];
     for request in load.requests().filter(|request| !request.is_noisy) {
@@ -141,8 +146,9 @@ fn tallies(load: &Load<'_>, period: &Range<u64>) -> Vec<[Tally; 2]> {
     tallies
 }
 
-/// The longest recovery after `heals`, in the probes of `operation` if one is given. A recovery that the next fault cut short
-/// gives a lower bound, but does not count as a sample.
+/// The longest time from one of `heals` to the recovery, in ns, measured by the probes of `operation` if one is given. It is
+/// infinite if the system did not recover, and `None` if nothing was probed. A recovery that the next fault cut short gives a
+/// lower bound, but does not count as a sample.
 fn recovery<'r>(heals: impl Iterator<Item = &'r Recovery>, operation: Option<&str>) -> Option<Measurement> {
     let (mut longest, mut samples) = (None, 0);
     for heal in heals {
@@ -162,7 +168,8 @@ fn recovery<'r>(heals: impl Iterator<Item = &'r Recovery>, operation: Option<&st
     Some(Measurement::new(nanoseconds(longest?), samples))
 }
 
-/// Says how growler was short of CPU, if its timer delays show that it was.
+/// A clause that says how growler was short of CPU. `None` unless its timer's p90 delay exceeds `LATE_NS`, or its longest delay
+/// exceeds `STALL_NS`.
 pub(super) fn starvation(pacing: &Pacing) -> Option<String> {
     let (often, once) = (pacing.delay_ns(Metric::P90), pacing.delay_ns(Metric::Max));
     let how = match () {
@@ -173,7 +180,8 @@ pub(super) fn starvation(pacing: &Pacing) -> Option<String> {
     Some(format!("growler was short of CPU and {how}"))
 }
 
-/// How the load differed from the requested one, if that affects more than 1 % of the requests.
+/// A sentence for each way in which the load differed from the requested one (requests sent late, left unsent, skipped or
+/// dropped), if it affects more than 1 % of the period's requests.
 fn notes(load: &Load<'_>, period: &Range<u64>) -> Vec<String> {
     let mut all = 0;
     let mut queued = 0;

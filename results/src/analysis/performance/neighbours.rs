@@ -1,4 +1,5 @@
-//! How the noisy table, or the loss of a cell, affected the other table of `noisy-neighbour`.
+//! How the noisy table, or the loss of a *cell* (a group of nodes), affected the other, *quiet* table of the workload
+//! `noisy-neighbour`. The *noise* is the overload of the noisy table, and the *baseline* is the quiet table before it.
 //!
 //! The noisy table gets half its capacity, and ten times its capacity from 40 % to 90 % of the main phase. Its keys begin
 //! with `noisy`, and its requests count in no ordinary figure. The two ratios need 100 requests in each period. An objective
@@ -21,8 +22,9 @@ use crate::verdict::figures::{
 /// The fault that kills all nodes of a cell.
 const CELL: &str = "cell";
 
-/// Adds the figures `baseline.*`, `quiet.*` and `noisy.*`. They exclude requests that overlap a fault, and the noise outside
-/// `period`.
+/// Adds the figures `baseline.*`, `quiet.*` and `noisy.*`, and the quiet table's goodput and p90 latency as ratios to the
+/// baseline. They exclude requests that overlap a fault, and the noise outside `period`. If growler sent less than half of the
+/// noise, it also adds a note and sets `weak_noise`.
 pub(super) fn add_noise(
     performance: &mut Performance,
     load: &Load<'_>,
@@ -64,7 +66,7 @@ pub(super) fn add_noise(
     }
 }
 
-/// Some of the requests that were due in a period, outside faults.
+/// The statistics of a group of requests that were due in one period, outside faults.
 struct Sample {
     tally: Tally,
     requests: u64,
@@ -105,8 +107,9 @@ impl Sample {
     }
 }
 
-/// Adds `survivor.availability`. It covers the requests that went to a live node, for a table in a live cell, while another cell
-/// was down.
+/// Adds `survivor.availability`, the fraction served of the requests that went to a live node, for a table in a live cell, while
+/// another cell was down. It ignores requests during other faults and the noisy table's throttled ones, and adds nothing if none
+/// remain.
 pub(super) fn add_survivor(
     performance: &mut Performance,
     operations: Operations<'_>,

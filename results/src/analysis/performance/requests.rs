@@ -20,10 +20,11 @@ use crate::history::requests::Requests;
 pub(super) use crate::history::requests::{Origin, Request};
 use crate::plan::{FaultEntry, PlanFile};
 
-/// The most unsent arrivals that are counted for each request sent. More would only cost time, because the median already falls
-/// among the unsent ones.
+/// The cap on requests that were due but never sent, as a multiple of those sent. Counting more would only cost time, because the
+/// median already falls among the unsent ones.
 const UNSENT_PER_SENT: u64 = 4;
 
+/// The requests of a run, with the periods of its main phase and its faults.
 pub(super) struct Load<'a> {
     pub(super) sent: Arc<Requests>,
     /// A transformation that is applied to each request, to compute what the figures might have been on an idle machine.
@@ -67,7 +68,8 @@ impl<'a> Load<'a> {
         })
     }
 
-    /// The requests that were sent, and then those synthesized for unsent arrivals. `adjust` is applied to each, if it is set.
+    /// The requests that were sent, followed by synthetic ones for those that were due but still unsent when the load ended. The
+    /// field `adjust` transforms each, if it is set.
     pub(super) fn requests(&self) -> impl Iterator<Item = Request> {
         self.sent
             .iter()
@@ -96,9 +98,9 @@ impl<'a> Load<'a> {
         disturbances(&PlanFile { faults, ..PlanFile::default() }, &timings, self.period.end)
     }
 
-    /// Synthesizes requests for the arrivals that were never sent. Without them, a system that hangs until the end would show
-    /// only one slow request per client. Their due times are evenly spaced, and their kinds are copied from an even sample of the
-    /// sent requests.
+    /// Synthesizes the requests that were due but still unsent when the load ended, up to `UNSENT_PER_SENT` for each one sent.
+    /// Without them, a system that hangs until the end would show only one slow request per client. Their due times are evenly
+    /// spaced, and their kinds are copied from an even sample of the sent requests.
     fn backlog(&self) -> impl Iterator<Item = Request> {
         let sent = self.sent.count() as u64;
         let count = self.pacing.map_or(0, |pacing| pacing.backlog.min(sent * UNSENT_PER_SENT));

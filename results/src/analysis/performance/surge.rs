@@ -1,4 +1,4 @@
-//! Whether goodput returned after each surge (`docs/guides/performance.md#overload`).
+//! Whether goodput returned after each *surge*, a fault that raises the load for a while (`docs/guides/performance.md#overload`).
 //!
 //! Goodput is the workers' served requests per second, counted when they end. The wait for a free client plays no part, so
 //! growler's own backlog cannot fail the check.
@@ -32,16 +32,17 @@ pub(super) const SURGE: &str = "surge";
 /// The fraction of the baseline's goodput that must return.
 const RETURNS: f64 = 0.8;
 
-/// Goodput has returned when it is reached in two consecutive windows. Each is at least this long, and long enough for
-/// `WINDOW_REQUESTS`.
+/// The minimum length of a window in which goodput is measured. It has returned when two consecutive windows reach it.
 const WINDOW_NS: u64 = 1_000_000_000;
+/// A window is long enough for this many requests at the baseline's goodput.
 const WINDOW_REQUESTS: f64 = 100.0;
 
 /// The distance between the starts of candidate windows.
 const STEP_NS: u64 = 100_000_000;
 
-/// The minimum length and size of a baseline.
+/// The minimum length of a baseline.
 const BASELINE_NS: u64 = 500_000_000;
+/// The minimum number of served requests in a baseline.
 const BASELINE_REQUESTS: u64 = 50;
 
 /// Whether goodput returned after one surge.
@@ -57,7 +58,7 @@ pub(crate) enum SurgeOutcome {
     Unobserved(String),
 }
 
-/// The workers' requests that ended in a period.
+/// The counts and total latency of the workers' requests that ended in a period.
 #[derive(Debug, Clone, Copy, Default)]
 struct Traffic {
     ended: u64,
@@ -117,7 +118,8 @@ impl Completions {
         traffic
     }
 
-    /// The first time in `period` from which two consecutive windows both reach `goodput`, in requests per second.
+    /// The first time in `period` from which two consecutive windows of `window_ns` both reach `goodput`, in requests per second,
+    /// and end within `period`. Start times are tried at least `STEP_NS` apart.
     fn reaches(&self, goodput: f64, window_ns: u64, period: Range<u64>) -> Option<u64> {
         let before = |at: u64| self.served_ns.partition_point(|end| *end < at);
         let holds =
@@ -182,7 +184,8 @@ pub(super) fn surge_outcomes(load: &Load<'_>, test: &TestFile, plan: &PlanFile) 
     found
 }
 
-/// Whether a surge added at least a quarter of the load that it was meant to add, relative to what the workers sent during it.
+/// Whether a surge took effect and added at least a quarter of the load that it was meant to add, relative to what the workers
+/// sent during it.
 fn is_delivered(surge: &FaultEntry) -> bool {
     let [offered, added] = ["offered", "added"].map(|name| surge.evidence[name].as_f64().unwrap_or(0.0));
     let wanted = (surge.detail["factor"].as_f64().unwrap_or(10.0) - 1.0) * (offered - added);
@@ -231,8 +234,9 @@ impl Surge<'_> {
         }
     }
 
-    /// Decides whether the system is to blame for goodput that stayed low. `late` is the second half of the time in which it
-    /// could have returned.
+    /// The outcome of a surge after which goodput stayed low: `Doubtful` if something other than the system may explain that, and
+    /// otherwise `Metastable`. `name` describes the surge, and `late` is the second half of the time in which goodput could have
+    /// returned.
     fn blame(&self, name: &str, completions: &Completions, late: Range<u64>) -> SurgeOutcome {
         let busy = self.busy.describe().filter(|_| self.busy.dominates(&late));
         let after = completions.traffic(late);

@@ -1,4 +1,7 @@
 //! Shortens the bodies of requests and responses, and lays them out for reading.
+//!
+//! A *page* is a response with a list of `Items` or `Records`. *Padding* is a long repetition of one character, which is
+//! abbreviated as `⟨1000×-⟩`.
 
 use serde_json::Value;
 
@@ -14,7 +17,8 @@ const BODY_CHARS_MAX: usize = 64 << 10;
 /// The largest count that is accepted in an abbreviation of padding. It is DynamoDB's size limit for an item.
 const PADDING_MAX: usize = 400 << 10;
 
-/// Replaces padding by `⟨1000×-⟩`, without loss.
+/// Decodes a body as UTF-8, and abbreviates each repetition of a letter, a digit or one of `-_.*#=` that is longer than
+/// `RUN_MAX`. Invalid bytes are replaced.
 pub(super) fn abbreviate(body: &[u8]) -> String {
     let mut short = Vec::new();
     for run in body.chunk_by(u8::eq) {
@@ -26,7 +30,8 @@ pub(super) fn abbreviate(body: &[u8]) -> String {
     String::from_utf8_lossy(&short).into_owned()
 }
 
-/// Splits at the first abbreviation: the text before it, the character, its count, and the text after it.
+/// Splits at the first abbreviation: the text before it, the character, its count, and the text after it. `None` if there is
+/// none, or the first is malformed or counts more than `PADDING_MAX`.
 pub(crate) fn split_padding(text: &str) -> Option<(&str, &str, usize, &str)> {
     let (before, rest) = text.split_once('⟨')?;
     let (padding, after) = rest.split_once('⟩')?;
@@ -34,8 +39,8 @@ pub(crate) fn split_padding(text: &str) -> Option<(&str, &str, usize, &str)> {
     Some((before, character, count.parse().ok().filter(|count| *count <= PADDING_MAX)?, after))
 }
 
-/// Shortens a long body in place: a page keeps its ends and the entries around `key`, and any body is cut to `BODY_CHARS_MAX`
-/// characters. Returns whether the body changed.
+/// Shortens a body of more than `PAGE_BYTES_MAX` in place. If the item `key` is given, a page keeps only its ends and the entries
+/// around that item. Any body is then cut to `BODY_CHARS_MAX` characters. Returns whether the body changed.
 pub(super) fn shorten(body: &mut String, key: Option<&str>) -> bool {
     if body.len() <= PAGE_BYTES_MAX {
         return false;
@@ -44,7 +49,8 @@ pub(super) fn shorten(body: &mut String, key: Option<&str>) -> bool {
     std::mem::replace(body, short) != *body
 }
 
-/// A page with only its first and last entry, those about the key, and their neighbours.
+/// The page `body` with only its first and last entry, those about the item `key`, and their neighbours. A marker counts each
+/// omitted stretch. `None` if the body is not a page.
 fn thinned(body: &str, key: &str) -> Option<String> {
     let mut page: Value = serde_json::from_str(body).ok()?;
     let field = if page["Items"].is_array() { "Items" } else { "Records" };
@@ -64,7 +70,7 @@ fn thinned(body: &str, key: &str) -> Option<String> {
     Some(page.to_string())
 }
 
-/// A body for reading: a line for each top-level field and each entry of a top-level list, and invisible characters
+/// Formats a body for reading: a line for each top-level field and each entry of a top-level list, and invisible characters
 /// escaped. It works on the text, so the order of fields and any malformed JSON stay as they were.
 pub(crate) fn layout(body: &str) -> String {
     let body = visible(body.trim());

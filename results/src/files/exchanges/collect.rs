@@ -1,4 +1,7 @@
 //! Selects the exchanges of each finding from the log.
+//!
+//! An *exchange* is one API call: a request and its response. The log has all those of a run. An operation may make several
+//! calls.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
@@ -28,8 +31,9 @@ const PRECEDING_WRITES_MAX: usize = 2;
 /// How many operations are read from the log in each search for nearby writes.
 const CANDIDATES_MAX: usize = 64;
 
-/// Closes the log, frees its disk space, and returns the exchanges of the findings with `secrets` removed. A run that
-/// passed or has no findings keeps none.
+/// Closes the log, frees its disk space, and returns the exchanges of the findings in `results`, with `secrets` removed.
+/// `operations` is the history, and `nodes` has the nodes' names by index. Findings beyond `FINDINGS_MAX` or `FILE_BYTES_MAX` are
+/// dropped. `None` if the run passed or has no findings.
 #[must_use]
 pub fn collect(
     log: &ExchangeLog,
@@ -118,7 +122,8 @@ impl Collector<'_> {
         }
     }
 
-    /// Adds an operation's calls, those closest to the finding's key first.
+    /// Adds the calls in `entry`, which operation `op` made, to `selection`, those most relevant to the finding's key first. If
+    /// the limits on calls or bytes leave some out, it records that.
     fn add(&self, selection: &mut Selection, op: u64, role: Role, entry: &Entry) {
         selection.covered.extend(&entry.ops);
         let (key, count) = (selection.key.clone(), entry.exchanges.len());
@@ -146,8 +151,8 @@ impl Collector<'_> {
         }
     }
 
-    /// Adds writes to the same items that overlap or precede the counterexample. A counterexample may be a single read, such as
-    /// that of a torn item, and a script that reproduces it must repeat those writes.
+    /// Adds a few writes to the same items that overlap or precede the counterexample. A counterexample may be a single read,
+    /// such as that of a torn item, and a script that reproduces it must repeat those writes.
     fn add_nearby_writes(&mut self, selection: &mut Selection, anomaly: &Anomaly) {
         let all = self.operations;
         let position = |op: &u64| all.binary_search_by_key(op, |op| op.index).ok();

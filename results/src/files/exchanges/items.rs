@@ -20,7 +20,8 @@ impl ItemKey {
         })
     }
 
-    /// Whether a finding's key, which is `pk` or `pk/sk`, names this item.
+    /// Whether a finding's key names this item. The key is `pk`, which matches every item of that partition, or `pk/sk`. The
+    /// item's stored partition key may have a prefix, such as the run's id.
     pub(crate) fn is(&self, key: &str) -> bool {
         let both = |(pk, sk)| self.is_in(pk) && self.sk.as_deref() == Some(sk);
         self.is_in(key) || key.rsplit_once('/').is_some_and(both)
@@ -35,7 +36,7 @@ impl ItemKey {
     }
 }
 
-/// All items and keys in a body.
+/// Every JSON object in a body, at any depth, that has a string attribute `pk`, each with its key.
 pub(crate) fn items_in(body: &Value) -> Vec<(ItemKey, &Value)> {
     match (ItemKey::of(body), body) {
         (Some(key), _) => vec![(key, body)],
@@ -45,7 +46,7 @@ pub(crate) fn items_in(body: &Value) -> Vec<(ItemKey, &Value)> {
     }
 }
 
-/// The keys in an unparsed body.
+/// The keys of all items that a JSON body mentions. Empty if the body is malformed.
 pub(super) fn keys_in(body: &[u8]) -> Vec<ItemKey> {
     items_in(&serde_json::from_slice(body).unwrap_or_default()).into_iter().map(|(key, _)| key).collect()
 }

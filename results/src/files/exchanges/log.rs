@@ -1,4 +1,4 @@
-//! The exchange log: every request and response of a run, held until the checks show which ones matter.
+//! The exchange log: every *exchange* (request and response) of a run, held until the checks show which ones matter.
 //!
 //! Workers copy bodies into a batch without parsing them, and one thread compresses and writes full batches. A worker
 //! never waits for the disk: if the queue is full, its batch is dropped and the loss is recorded.
@@ -101,8 +101,8 @@ impl ExchangeLog {
         Self { state: Mutex::new(state) }
     }
 
-    /// Appends the exchanges of the operations whose invocations have these indexes. Without operations, only calls
-    /// that define a table are kept.
+    /// Logs `exchanges` as the calls of the operations whose invocations have the history indexes `ops`. Successful calls that
+    /// define a table are also kept in memory; if `ops` is empty, only those are kept.
     pub fn append(&self, ops: Vec<u64>, exchanges: Vec<RawExchange>) {
         let entry = Entry { ops, exchanges };
         let mut state = self.state.lock();
@@ -120,7 +120,7 @@ impl ExchangeLog {
         }
     }
 
-    /// Waits for the writer. Later appends are ignored.
+    /// Flushes the last batch, waits for the writing thread, and returns the log for reading. Later appends are lost.
     pub(super) fn close(&self) -> ClosedLog {
         let mut state = self.state.lock();
         state.flush();
@@ -150,7 +150,8 @@ fn unlinked_ring(directory: &Path) -> io::Result<Ring> {
 }
 
 impl State {
-    /// Stores a call that defines a table. Of repeated calls, such as polls of `DescribeTable`, only the last is kept.
+    /// Stores a call that defines a table, unless `SET_UP_MAX` are stored. Of calls with the same request, such as polls of
+    /// `DescribeTable`, only the last is kept.
     fn keep_set_up(&mut self, new: &RawExchange) {
         self.set_up.retain(|old| old.api != new.api || old.request != new.request);
         if self.set_up.len() < SET_UP_MAX {
@@ -196,7 +197,7 @@ pub(super) struct ClosedLog {
 }
 
 impl ClosedLog {
-    /// The entry of an operation, or why there is none.
+    /// The logged exchanges of the operation with the history index `op`, or a message that says why there are none.
     pub(super) fn find(&mut self, op: u64) -> Result<Rc<Entry>, String> {
         let ring = self.ring.as_ref().map_err(|e| format!("the exchange log could not be written: {e}"))?;
         let entry =
@@ -218,7 +219,7 @@ impl ClosedLog {
     }
 }
 
-/// The entries of the batches read last. The operations of a finding are usually close together.
+/// The log's entries from the batches read last, by operation index. The operations of a finding are usually close together.
 #[derive(Default)]
 struct Cache {
     entries: BTreeMap<u64, Rc<Entry>>,

@@ -1,5 +1,8 @@
 //! A size-capped file of compressed batches that keeps the oldest and the newest.
 //!
+//! A *batch* holds the requests and responses of a range of operations, which are identified by their history indexes. A *frame*
+//! is a batch as stored in the file.
+//!
 //! The first half is written once and the second half is a ring buffer. A frequent bug shows early in a run, and the
 //! final reads and the violation that triggers `--fail-fast` come last, so the middle is the part to give up.
 
@@ -32,7 +35,7 @@ pub(super) struct Ring {
     pub(super) evicted: Option<RangeInclusive<u64>>,
 }
 
-/// Extends `span` to cover `ops`.
+/// Extends the range `span` to cover `ops`, or sets it to `ops` if it is `None`.
 pub(super) fn widen(span: &mut Option<RangeInclusive<u64>>, ops: &RangeInclusive<u64>) {
     let old = span.as_ref().unwrap_or(ops);
     *span = Some(*old.start().min(ops.start())..=*old.end().max(ops.end()));
@@ -69,7 +72,7 @@ impl Ring {
         Ok(())
     }
 
-    /// Drops the frames that writing `size` more bytes would overwrite, and adds their operations to `evicted`.
+    /// Drops the frames that writing `size` bytes at `next_offset` would overwrite, and adds their operations to `evicted`.
     fn evict(&mut self, size: u64) {
         let needed = self.next_offset..self.next_offset + size;
         while let Some(frame) = self.tail.pop_front_if(|frame| needed.contains(&frame.offset)) {
@@ -77,7 +80,7 @@ impl Ring {
         }
     }
 
-    /// Reads the batches that may hold this operation, oldest first.
+    /// Reads the batches, still compressed, whose ranges contain the operation index `op`, oldest first.
     pub(super) fn batches_with(&self, op: u64) -> impl Iterator<Item = io::Result<Vec<u8>>> {
         self.head.iter().chain(&self.tail).filter(move |frame| frame.ops.contains(&op)).map(|frame| {
             let mut bytes = vec![0; frame.length];
