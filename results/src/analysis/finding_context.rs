@@ -409,12 +409,12 @@ fn occurrence<'a>(
     let all = contents.results.as_ref()?.all_worth_telling().into_iter().map(|(_, other)| other);
     let alike: Vec<_> = all.filter(|other| other.kind == anomaly.kind).collect();
     let is_it = alike.iter().position(|other| std::ptr::eq(*other, anomaly));
-    let place = is_it.or_else(|| alike.iter().position(|other| *other == anomaly))?;
+    let position = is_it.or_else(|| alike.iter().position(|other| *other == anomaly))?;
     let test = contents.test.as_ref()?;
     let end = test.end.as_ref()?;
-    match (anomaly.kind.as_str(), end.not_recovered.get(place)) {
+    match (anomaly.kind.as_str(), end.not_recovered.get(position)) {
         (NODE_CRASHED, _) => {
-            end.crashed.get(place).map(|crash| (Occurrence::Crash(crash), (crash.at_ns, crash.at_ns)))
+            end.crashed.get(position).map(|crash| (Occurrence::Crash(crash), (crash.at_ns, crash.at_ns)))
         }
         (NOT_RECOVERED, Some(miss)) => {
             let to = miss.recovered_ns.unwrap_or(miss.healed_ns + miss.allowed_ns).min(end_ns);

@@ -144,7 +144,7 @@ impl FigureChange {
                 signed(change.high, unit)
             )
         });
-        let place = |change: f64| {
+        let position = |change: f64| {
             let x =
                 if unit == Unit::Share { change / CHART_SHARE } else { change.ln_1p() / CHART_FACTOR.ln() };
             (500.0 + 500.0 * x.clamp(-1.0, 1.0)).round() / 10.0
@@ -153,7 +153,7 @@ impl FigureChange {
         FigureView {
             cells: [visible(&self.name).into_owned(), a, b, estimate, interval, label.to_owned()],
             tone,
-            chart: change.map(|change| [change.low, change.high, change.estimate].map(place)),
+            chart: change.map(|change| [change.low, change.high, change.estimate].map(position)),
             detectable: change.map(|change| signed(change.detectable, unit)).unwrap_or_default(),
         }
     }

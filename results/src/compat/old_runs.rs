@@ -107,8 +107,8 @@ impl Results {
         let sentence = |verdict| {
             format!("the verdict recorded at the end of the run was {verdict}: {}", self.reasons.join("; "))
         };
-        let told = before.map(|verdict| (verdict, sentence(verdict))).collect();
+        let verdicts = before.map(|verdict| (verdict, sentence(verdict))).collect();
         let coverage = Coverage { sensitivity: self.sensitivity_details.clone(), ..Coverage::default() };
-        RunEnd { coverage, told, ..RunEnd::default() }
+        RunEnd { coverage, told: verdicts, ..RunEnd::default() }
     }
 }

@@ -62,8 +62,8 @@ pub(super) fn clause(crashes: &[&FaultEntry]) -> Option<String> {
 }
 
 fn describe(crash: &FaultEntry) -> String {
-    let place = crash.crash_point().unwrap_or_else(|| "by the clock".to_owned());
-    displayed(&format!("the {} at {} struck {place}", crash.fault, seconds(start(crash))), CHARS_MAX)
+    let trigger = crash.crash_point().unwrap_or_else(|| "by the clock".to_owned());
+    displayed(&format!("the {} at {} struck {trigger}", crash.fault, seconds(start(crash))), CHARS_MAX)
 }
 
 /// The period in which the state went wrong, in ns: from the start of the last operation that saw the right state to the end of
