@@ -1,7 +1,7 @@
 //! Classifies each case of a run against the baseline: known, new, fixed or unrecorded.
 //!
 //! The *baseline* records a system's known failures. A *case* is a short sequence of requests (*steps*) of the workload `api`.
-//! The *sweep* is the fixed list of cases, as opposed to random ones. A failure's *primary* step is the one that its finding shows.
+//! The *sweep* is the fixed list of cases, as opposed to random ones. A failure's *primary* step is the one in its finding.
 //!
 //! A failure is *unrecorded* if the baseline lacks its case or step, or predates the rule that it breaks. Such a failure passes,
 //! with two exceptions. An unrecorded violation fails the gate if the baseline is *strict*: it has every step of the sweep, no
