@@ -59,10 +59,11 @@ pub enum InitialError {
 }
 
 impl Begun {
-    /// Prepends `initial` to a history of `model`. It is one value for all objects, or a JSON object with a value per key.
+    /// Copies a history of `model`, and prepends operations that establish `initial`: one value for all objects, or a JSON
+    /// object with a value per key. For `rw-register` it prepends nothing, and swaps the initial values with null instead.
     ///
     /// # Errors
-    /// When the model's objects cannot hold this value.
+    /// When the model supports no initial values, or its objects cannot hold this value.
     pub fn new(model: &str, initial: &Value, events: &[Event]) -> Result<Self, InitialError> {
         let (mut objects, mut of_objects) = (Objects::default(), Vec::<Vec<&Event>>::new());
         for event in events.iter().filter(|event| event.process != Process::Nemesis) {
@@ -111,7 +112,7 @@ impl Begun {
         self.shift > 0
     }
 
-    /// Maps an index back to the original history. None for an initial operation.
+    /// Maps an event index of the extended history back to the original history. None for a prepended event.
     pub(crate) fn own(&self, index: u64) -> Option<u64> {
         index.checked_sub(self.shift).filter(|&index| index >= self.first)
     }
@@ -158,7 +159,9 @@ fn rule_of(model: &str) -> &'static Initial {
     &descriptor_of(model).initial
 }
 
-/// The operations that establish the initial value of one object. `own` are its events.
+/// The operations, as (function, value), that establish the initial value of the object `key`, whose events are `own`. Empty if
+/// it needs none. `initial` is one value for all objects, or a JSON object with a value per key. Fails if the model rejects the
+/// value.
 fn initial_calls(
     model: &str,
     initial: &Value,

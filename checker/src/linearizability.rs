@@ -72,10 +72,10 @@ pub enum HistoryError {
     /// Its events cannot be paired into operations.
     #[error(transparent)]
     Pair(#[from] PairError),
-    /// Its operations are not those of the model.
+    /// Its operations are not those of the register model.
     #[error(transparent)]
     Input(#[from] InputError),
-    /// Its operations are not those of the model.
+    /// Its operations are not those of a model that `modelled` checks.
     #[error(transparent)]
     Vocabulary(#[from] modelled::VocabularyError),
 }
@@ -110,7 +110,7 @@ impl Linearizable {
     }
 
     /// Returns a linearization of each key, in key order: the evidence for a *valid* verdict. [`crate::evidence::order`]
-    /// verifies it.
+    /// verifies it. A key's `order` is `None` if it is not linearizable, or if its share of `budget` ran out.
     ///
     /// # Errors
     ///
@@ -177,12 +177,12 @@ pub struct Linearization {
     pub order: Option<Vec<u64>>,
 }
 
-/// The number of operations that constrain the order.
+/// The total number of operations, over all objects, that constrain the order.
 fn entries_of(objects: &[Object<'_>]) -> usize {
     objects.iter().map(|object| object.entries.len()).sum()
 }
 
-/// An object's share of the budget, in proportion to its number of operations.
+/// The step and memory limits of an object that has `operations` of the history's `all` operations: that fraction of `budget`.
 fn share(budget: &Budget, operations: usize, all: usize) -> Limits {
     let part = |total: u64| {
         let exact = u128::from(total) * operations as u128 / all.max(1) as u128;

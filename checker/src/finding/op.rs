@@ -16,13 +16,13 @@ use crate::history::{Key, Operation};
 pub enum Op {
     /// The state that `--initial` gives, which no operation of the history wrote.
     Initial,
-    /// The `index` of its invocation.
+    /// An operation of the history, identified by the `index` of its invocation.
     #[serde(untagged)]
     Index(u64),
 }
 
 impl Op {
-    /// The `index` of its invocation. None for the initial state.
+    /// The `index` of the operation's invocation. None for the initial state.
     #[must_use]
     pub fn index(self) -> Option<u64> {
         match self {
@@ -93,7 +93,7 @@ impl Cites for f64 {}
 /// Defines facts with their JSON form and [`Cites`]. All items and fields are public, and need doc comments only where
 /// their names do not suffice.
 ///
-/// - `enum Name { Rule { field: Type }, … }`: one variant a rule. In JSON, `rule` names the variant.
+/// - `enum Name { Rule { field: Type }, … }`: one variant per rule. In JSON, `rule` names the variant.
 /// - `struct Name { field: Type }`: a part of several rules.
 /// - `choice Name { Variant, … }`: an enum without data.
 ///

@@ -20,7 +20,8 @@ pub(crate) fn decode<T: DeserializeOwned, E: Error>(value: &Value) -> Result<T, 
     T::deserialize(value).map_err(E::custom)
 }
 
-/// Reads a field for the deserializer `D`. A serde attribute other than `flatten` does not compile.
+/// Deserializes `$field` from the JSON object `$rule`, with the error type of the deserializer `D` in scope. A `flatten` field is
+/// read from the whole object. A serde attribute other than `flatten` or `skip_serializing_if` does not compile.
 macro_rules! read_field {
     ($rule:ident, $field:ident) => {
         $crate::finding::rule_fields::field::<_, D::Error>(&$rule, stringify!($field))

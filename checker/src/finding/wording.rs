@@ -11,7 +11,8 @@ pub(crate) const APPLIED_AGAIN: &str = " The older value had been read before, a
 /// The most characters of a value that are printed.
 const LETTERS: usize = 60;
 
-/// When an operation was invoked and completed. Uses event indexes if the history is not `timed`.
+/// When an operation was invoked and completed, in parentheses: `(0.951 s to 0.953 s)`. Uses event indexes if the history is not
+/// `timed`, that is, has no usable times.
 pub(crate) fn when(operation: &Operation<'_>, timed: bool) -> String {
     let start = operation.invocation;
     match operation.completion {
@@ -22,7 +23,7 @@ pub(crate) fn when(operation: &Operation<'_>, timed: bool) -> String {
     }
 }
 
-/// The client or process that invoked an operation.
+/// Names the invoker of an operation: `client 3`, else `process 3`, or `someone` for the nemesis.
 #[must_use]
 pub fn who(operation: &Operation<'_>) -> String {
     match (operation.invocation.client, operation.session()) {
@@ -32,7 +33,7 @@ pub fn who(operation: &Operation<'_>) -> String {
     }
 }
 
-/// A time on the history's clock: `0.951 s`.
+/// Formats nanoseconds as seconds, rounded down to milliseconds: `0.951 s`.
 pub(crate) fn seconds(nanoseconds: u64) -> String {
     let milliseconds = nanoseconds / 1_000_000;
     format!("{}.{:03} s", milliseconds / 1000, milliseconds % 1000)
@@ -41,7 +42,7 @@ pub(crate) fn seconds(nanoseconds: u64) -> String {
 /// The most operations that an explanation lists.
 const LISTED_MAX: usize = 8;
 
-/// Joins the first few entries and counts the rest. The certificate has all operations.
+/// Joins the first `LISTED_MAX` entries with semicolons, and counts the rest: `a; b; and 3 more`.
 pub(crate) fn listed(entries: &[String]) -> String {
     match entries.len() {
         0..=LISTED_MAX => entries.join("; "),
@@ -49,7 +50,7 @@ pub(crate) fn listed(entries: &[String]) -> String {
     }
 }
 
-/// Truncates a long value.
+/// Truncates a value to `LETTERS` characters, and appends `…` if it was longer.
 pub(crate) fn clipped(value: &str) -> String {
     match value.char_indices().nth(LETTERS) {
         Some((end, _)) => format!("{}…", &value[..end]),
@@ -76,7 +77,7 @@ pub(crate) fn shown(value: Option<&Value>) -> String {
     }
 }
 
-/// A value as the history has it, shortened if it is long.
+/// A value as JSON text, with numbers written as in the history, truncated if it is long.
 pub(crate) fn quoted(value: &Value) -> String {
     clipped(&as_given(&value.to_string()))
 }

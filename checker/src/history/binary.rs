@@ -62,7 +62,7 @@ pub fn encode(event: &Event, bytes: &mut Vec<u8>) {
     }
 }
 
-/// Reads what [`encode`] wrote. None if it is damaged.
+/// Reads the event that [`encode`] wrote to `bytes`, interning its strings in `names`. None if the bytes are damaged.
 pub fn decode(bytes: &[u8], names: &mut Names) -> Option<Event> {
     let mut input = Reader { bytes, names };
     if input.byte()? == tag::JSON {

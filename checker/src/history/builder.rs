@@ -118,7 +118,7 @@ impl HistoryBuilder {
         self.invoke(process, "read", ()).ok(process, value)
     }
 
-    /// Invokes and acknowledges a conditional write.
+    /// Invokes and acknowledges a `cas` (compare-and-set) from `old` to `new`.
     #[must_use]
     pub fn cas(self, process: u64, old: impl Into<Value>, new: impl Into<Value>) -> Self {
         let argument = json!([old.into(), new.into()]);

@@ -16,7 +16,8 @@ pub fn has_only_completions(events: &[Event]) -> bool {
     of_clients.peek().is_some() && of_clients.all(is_one)
 }
 
-/// Puts an invocation with the same index before each completion.
+/// Puts an invocation with the same index before each client's completion, and sets the function of both to `txn`. The
+/// invocation copies the completion's value, but with null for the values read unless the completion is `ok`.
 ///
 /// The result claims that the transactions ran one after the other. Only check it against models that ignore real time.
 #[must_use]

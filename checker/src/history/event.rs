@@ -61,7 +61,8 @@ pub enum Process {
 const NAMED: u64 = 0xA;
 
 impl Process {
-    /// Whether JSON named this client with a string. Readers replace its number with a small one.
+    /// Whether this is a client that the JSON named with a string, and whose number is still a hash of that name. History readers
+    /// later replace the hash with a small number.
     #[must_use]
     pub fn is_named(self) -> bool {
         matches!(self, Self::Client(number) if number >> 60 == NAMED)

@@ -98,7 +98,8 @@ impl Names {
         self.scanned(line).or_else(|| self.general(line).ok())
     }
 
-    /// The event, if the [`scanner`] can read it.
+    /// Parses a line on the fast path, [`scanner`]. None if it needs the general parser; the line's values then do not count
+    /// against the memory limit.
     #[inline]
     fn scanned(&mut self, line: &[u8]) -> Option<Event> {
         let room = self.room;
@@ -241,7 +242,8 @@ impl Draft {
         self.extra.get_or_insert_default()
     }
 
-    /// Builds the event. Fails if a required field is missing.
+    /// Builds the event. Fails if `process`, `type` or `f` is missing, except that `f` defaults to `txn` if the value is a list
+    /// of transaction steps.
     #[inline]
     fn finish<E: Error>(self, names: &mut Names) -> Result<Event, E> {
         Ok(Event {
@@ -272,12 +274,12 @@ impl Draft {
     }
 }
 
-/// Reads any JSON value. None for null.
+/// Reads the next value of `map` as any JSON, within the memory limit. None for null.
 fn json<'de, A: MapAccess<'de>>(map: &mut A, names: &mut Names) -> Result<Option<Value>, A::Error> {
     map.next_value_seed(Maybe(Json(&mut names.room)))
 }
 
-/// Reads a number that may be null.
+/// Reads the next value of `map` as an unsigned integer. None for null, and an error for `u64::MAX`.
 fn number<'de, A: MapAccess<'de>>(map: &mut A) -> Result<Option<Number>, A::Error> {
     let Some(number) = map.next_value()? else { return Ok(None) };
     let too_great = || A::Error::invalid_value(serde::de::Unexpected::Unsigned(number), &"a smaller number");

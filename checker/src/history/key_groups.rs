@@ -17,7 +17,9 @@ const NO_KEY: u32 = u32::MAX;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct UnknownKeys;
 
-/// Visits the hashes of the keys that an operation connects, whatever its outcome. A key may be visited several times.
+/// Calls `visit` with the hash of each key that an operation touches, whatever its outcome: its own `key`, or the keys in a
+/// transaction's steps. A key may be visited several times. Fails for an index read, and if a step's key is neither an integer
+/// nor a string.
 pub(crate) fn connected_keys(
     operation: &Operation<'_>,
     visit: &mut impl FnMut(u32),
@@ -72,7 +74,7 @@ fn keys_of_steps(steps: &LazyValue, visit: &mut impl FnMut(u32)) -> Result<(), U
     Ok(())
 }
 
-/// The hash of an operation's `key`.
+/// The 32-bit hash of an operation's `key`, or `NO_KEY` for `None`.
 #[must_use]
 pub fn hash_of(key: Option<&Key>) -> u32 {
     match key {
@@ -107,7 +109,7 @@ pub struct KeyGroups {
 }
 
 impl KeyGroups {
-    /// Joins the groups of an operation's keys.
+    /// Merges the groups of all keys that an operation touches. If its keys are unknown, all keys become one group for good.
     pub fn add(&mut self, operation: &Operation<'_>) {
         if self.is_one_group {
             return;
@@ -119,7 +121,8 @@ impl KeyGroups {
         }
     }
 
-    /// The group of the key with this hash. It is named by the hash of one of its keys.
+    /// The id of the group that contains the key with hash `key`: the hash of one of the group's keys, or `NO_KEY` if all keys
+    /// are one group.
     #[must_use]
     pub fn group_of(&self, mut key: u32) -> u32 {
         if self.is_one_group {

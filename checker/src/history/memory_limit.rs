@@ -39,7 +39,8 @@ pub struct Full {
 }
 
 impl Room {
-    /// Starts the next event, which has this many bytes.
+    /// Starts the next event: adds its length of `bytes` to the input size, which raises the limits, and resets the count of
+    /// elements per event.
     pub fn read(&mut self, bytes: usize) {
         self.bytes += bytes as u64;
         self.before = self.elements;
@@ -53,7 +54,7 @@ impl Room {
         self.more(1)
     }
 
-    /// Counts these elements if they fit, and returns whether they did.
+    /// Counts `elements` more list elements or object entries if they fit within the limit, and returns whether they did.
     pub(crate) fn take(&mut self, elements: u64) -> bool {
         let fits = self.more(elements).is_ok();
         if !fits {

@@ -17,7 +17,7 @@ impl Moment {
     /// After all events.
     pub const END: Self = Self(u32::MAX);
 
-    /// The moment of the event at this position.
+    /// The moment of the event at this zero-based position in the history.
     #[inline]
     #[must_use]
     pub fn of(position: usize) -> Self {

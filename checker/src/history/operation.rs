@@ -1,6 +1,6 @@
 //! Operations: an invocation and its completion.
 //!
-//! Such an operation, without a completion, is *open*. An event's `via` says how the request was sent.
+//! An operation without a completion is *open*. An event's `via` says how the request was sent.
 //!
 //! Real time is the order of the events, so an operation's interval is a pair of *positions* in the slice
 //! that it was paired from, not a pair of times. An operation that never completed is indeterminate, like
@@ -83,7 +83,8 @@ impl<'h> Operation<'h> {
         Self { index: invocation.index, call: 0, ret: None, invocation, completion: None }
     }
 
-    /// Whether its request may have been sent more than once, because it was retried or not acknowledged.
+    /// Whether its request may have been sent more than once: its outcome is not `ok`, or one of its events has an `attempt`
+    /// above 1.
     pub(crate) fn may_have_been_resent(&self) -> bool {
         let mut events = std::iter::once(self.invocation).chain(self.completion);
         self.outcome() != Outcome::Ok || events.any(|event| event.extra().attempt > Some(1))
@@ -99,7 +100,7 @@ impl<'h> Operation<'h> {
         }
     }
 
-    /// The function.
+    /// The name of the operation's function, such as `read` or `cas`.
     #[must_use]
     pub fn f(&self) -> &'h str {
         &self.invocation.f
@@ -157,7 +158,8 @@ impl<'h> Operation<'h> {
         self.completion.and_then(|event| event.error.as_deref())
     }
 
-    /// Whether it failed because its condition was false, which is a normal response.
+    /// Whether it failed because its condition was false, which is a normal response: the completion is `fail`, and has the error
+    /// `condition-failed` or an `observed` value.
     #[must_use]
     pub fn condition_failed(&self) -> bool {
         let says = |event: &Event| {
@@ -185,13 +187,13 @@ impl<'h> Operation<'h> {
         matches!(self.f(), INDEX_READ | INDEX_STATUS)
     }
 
-    /// The API call that completed it, if recorded.
+    /// The name of the DynamoDB API that completed it, such as `GetItem`, if recorded.
     #[must_use]
     pub fn api(&self) -> Option<&'static str> {
         Some(self.completion?.value.observation()?.api)
     }
 
-    /// Whether a cost cap kept it from being sent.
+    /// Whether it was never sent because the run had reached a cost cap: its error is `cap-reached`.
     pub(crate) fn was_capped(&self) -> bool {
         self.completion.and_then(Event::error_name) == Some("cap-reached")
     }
@@ -202,7 +204,7 @@ impl<'h> Operation<'h> {
         self.invocation.time
     }
 
-    /// When it completed, ns since the run began. None if it is still open.
+    /// When it completed, in ns since the run began, and never earlier than its invocation. None if it is still open.
     #[must_use]
     pub fn end_ns(&self) -> Option<u64> {
         self.completion.map(|event| event.time.max(self.invocation.time))
@@ -264,7 +266,7 @@ impl<'h> Operation<'h> {
 /// The `node` of the read that states a bank's initial balances.
 pub(crate) const INITIAL_NODE: &str = "(initial state)";
 
-/// Whether an event's value can replace a missing argument of the invocation.
+/// Whether an event's value can replace a missing argument of the invocation: it is an `ok` of an update or transaction.
 fn says_argument(event: &Event) -> bool {
     event.kind == EventType::Ok && is_argument(&event.f)
 }
@@ -319,8 +321,8 @@ ids! {
 }
 
 impl<'v> CustomCall<'v> {
-    /// The call that an operation records, with its result if it has one. None unless the invocation's value has the form
-    /// `{"argument": …}`.
+    /// The argument and, if recorded, the result of an operation of a user-defined model, taken from its events' values. None
+    /// unless the invocation's value has the form `{"argument": …}`.
     #[must_use]
     pub fn of_operation(operation: &Operation<'v>) -> Option<Self> {
         let invoked = Self::of(&operation.invocation.value).filter(|call| call.result.is_none())?;

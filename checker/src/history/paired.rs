@@ -28,7 +28,7 @@ pub struct History<'h> {
 }
 
 impl<'h> History<'h> {
-    /// Pairs the events. Linear.
+    /// Builds a history by pairing each invocation with its completion, in linear time.
     ///
     /// # Errors
     ///
@@ -64,13 +64,13 @@ impl<'h> History<'h> {
         &self.operations
     }
 
-    /// The operations of each object. Copies them: O(n log keys).
+    /// Copies of the operations, grouped by key, each group in order of invocation. Those without a key are under `None`.
     #[must_use]
     pub fn by_key(&self) -> BTreeMap<Option<&'h Key>, Vec<Operation<'h>>> {
         by_key(&self.operations)
     }
 
-    /// The version index under these rules, built on first use. It depends only on [`Rules::lww`].
+    /// The index of the store's version metadata, built on first use and cached. Of `rules`, only [`Rules::lww`] matters.
     pub(crate) fn version_index(&self, rules: Rules) -> &VersionIndex<'h> {
         self.indexes[usize::from(rules.lww)].get_or_init(|| {
             let mut index = VersionIndex::new(&self.operations, rules);
@@ -80,7 +80,8 @@ impl<'h> History<'h> {
     }
 }
 
-/// The same history, with the times during which the load deliberately sent no reads. No verdict of a check depends on them.
+/// A history that shares the events and operations of `history`, and has these `write_only_periods`: the times, in nanoseconds,
+/// during which the load deliberately sent no reads. No verdict of a check depends on them.
 #[must_use]
 pub fn with_write_only_periods<'a>(
     history: &History<'a>,

@@ -141,7 +141,9 @@ impl Slots {
     }
 }
 
-/// Pairs invocations with completions, in the order of the invocations. The nemesis' events are skipped.
+/// Pairs invocations with completions, in the order of the invocations. The nemesis' events are skipped. An
+/// invocation without a completion becomes an open operation. If the events' indexes do not increase, each operation's
+/// `index` is the position of its invocation instead.
 ///
 /// # Errors
 ///
@@ -158,7 +160,8 @@ pub fn pair(events: &[Event]) -> Result<Vec<Operation<'_>>, PairError> {
     }
 }
 
-/// Whether operations are named by the indexes of their invocations, and not by their positions.
+/// Whether the events' `index` fields increase, except that a completion may share that of the invocation just before it. If so,
+/// operations are identified by these indexes, and otherwise by their positions.
 pub(crate) fn has_usable_indexes(events: &[Event]) -> bool {
     events.is_sorted_by(is_numbered_before)
 }
@@ -170,8 +173,8 @@ fn is_numbered_before(one: &Event, next: &Event) -> bool {
     one.index < next.index || one.index == next.index && is_pair()
 }
 
-/// Pairs events, numbering them with `index`. The flag says whether the indexes strictly increased, up to the event at
-/// which pairing stopped.
+/// Pairs events into operations. `index` gives an event's number from its position and the event itself. The flag says whether
+/// these numbers strictly increased, up to the event at which pairing stopped.
 fn pair_by(
     events: &[Event],
     index: impl Fn(usize, &Event) -> u64,
@@ -205,8 +208,9 @@ fn pair_by(
     (Ok(operations), increasing)
 }
 
-/// Applies one event to its process's state. Returns true if the event is an `ok` that supplies an argument which its
-/// invocation lacked.
+/// Applies one event of `process`, whose state is `slot`: an invocation is appended to `operations`, and a completion ends the
+/// open operation. `position` is the event's position in the history, and `index` the number by which errors name it. Returns
+/// true if the event is an `ok` that supplies an argument which its invocation lacked.
 fn step<'h>(
     operations: &mut Vec<Operation<'h>>,
     slot: &mut Slot,
@@ -244,7 +248,7 @@ fn step<'h>(
     }
 }
 
-/// Rejects a completion whose function or key differs from the open operation's.
+/// Rejects a completion whose function or key differs from the open operation's. The completion may omit the key.
 fn same_call(open: &Operation<'_>, event: &Event, index: u64, process: u64) -> Result<(), PairError> {
     let same_key = event.key.is_none() || event.key.as_ref() == open.key();
     if event.f == open.invocation.f && same_key {
@@ -263,7 +267,8 @@ fn same_call(open: &Operation<'_>, event: &Event, index: u64, process: u64) -> R
     })
 }
 
-/// Rejects an `ok` that contradicts its invocation.
+/// Rejects an `ok` whose value contradicts that of its invocation. A null value on either side, and the response to a DynamoDB
+/// request, always pass.
 fn same_value(open: &Operation<'_>, event: &Event, index: u64, process: u64) -> Result<(), PairError> {
     if event.kind != EventType::Ok {
         return Ok(());

@@ -48,7 +48,7 @@ pub const TRANSACTION: &str = "txn";
 /// The field of an `acquire`'s argument that makes its lock a leased one.
 pub(crate) const LEASE_MS: &str = "lease_ms";
 
-/// The lease that the argument of an `acquire` asks for.
+/// The lease, in milliseconds, that the argument of an `acquire` requests. None if it is missing or zero.
 pub(crate) fn lease_ms(argument: &Value) -> Option<u64> {
     argument.get(LEASE_MS)?.as_u64().filter(|&lease| lease > 0)
 }
@@ -58,7 +58,7 @@ pub(crate) fn elements(list: &Value) -> &[Value] {
     list.as_array().map_or(&[], Vec::as_slice)
 }
 
-/// The name of a key, register or account, as in a JSON object.
+/// A key, register or account as text: a string's content, or the JSON text of any other value.
 pub(crate) fn key_name(key: &Value) -> String {
     key.as_str().map_or_else(|| key.to_string(), str::to_owned)
 }
@@ -108,7 +108,10 @@ impl<'v> CustomCall<'v> {
     }
 }
 
-/// Whether an `ok` of `f` contradicts its invocation. Null on either side matches anything, also inside a read step.
+/// Whether `completed`, the value of an `ok` of the function `f`, contradicts the `invoked` value. Different values do, with
+/// these exceptions: null on either side, also inside a read step; an `acquire` with a lease; a `CustomCall` that only gains its
+/// result; an `append` acknowledged as `[offset, value]`; a `poll` from an offset; and two lists, unless `f` is an update or a
+/// transaction.
 #[must_use]
 pub fn contradicts(f: &str, invoked: &Value, completed: &Value) -> bool {
     match (invoked, completed) {
@@ -136,7 +139,7 @@ pub fn contradicts(f: &str, invoked: &Value, completed: &Value) -> bool {
     }
 }
 
-/// `contradicts` for one step, `[f, key, value]`. A write's value must already be in the invocation.
+/// Whether a completed transaction step, `[f, key, value]`, differs from the invoked one. Null is a wildcard only in a read.
 fn contradicts_step(invoked: &Value, completed: &Value) -> bool {
     let is_read = invoked.get(0).and_then(Value::as_str).is_some_and(|f| matches!(f, "r" | "read"));
     if is_read { !fills_in(invoked, completed) } else { invoked != completed }

@@ -45,7 +45,7 @@ const NO_CONNECTION: [&str; 9] = [
 const WITHHELD: &str = "requestwasnotsent";
 
 impl Operation<'_> {
-    /// Whether it failed before its request reached the system.
+    /// Whether the operation is `fail` with an error whose name or message shows that its request never reached the system.
     pub(crate) fn was_never_sent(&self) -> bool {
         let Some(failure) = self.completion.filter(|_| self.outcome() == Outcome::Fail) else { return false };
         let Some(name) = failure.error_name().filter(|_| !self.condition_failed()) else { return false };

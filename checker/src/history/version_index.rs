@@ -98,7 +98,7 @@ pub enum Order {
 }
 
 impl Order {
-    /// Its name in the stats.
+    /// The order's name in a check's statistics, such as `real-time`.
     #[must_use]
     pub fn name(self) -> &'static str {
         match self {
@@ -261,7 +261,8 @@ impl<'h> VersionIndex<'h> {
         self.cut(self.entries[op_id].dots)
     }
 
-    /// The dot of an acknowledged write.
+    /// The dot that an acknowledged write or delete created. None for other operations, and unless the response has exactly one
+    /// dot.
     pub(crate) fn own_dot(&self, op_id: OpId) -> Option<Dot> {
         let entry = self.entry_at(op_id);
         match self.dots(op_id)? {
@@ -289,7 +290,7 @@ impl<'h> VersionIndex<'h> {
         self.orders[self.entry_at(op_id).key]
     }
 
-    /// A dot as the store writes it.
+    /// Formats a dot as `actor:counter`, such as `n1/3:5`.
     pub(crate) fn show(&self, dot: Dot) -> String {
         format!("{}:{}", self.actor(dot.actor), dot.counter)
     }
@@ -330,7 +331,8 @@ impl<'h> VersionIndex<'h> {
         self.entry_at(op_id).needs
     }
 
-    /// Under a total order: whether versions may have restarted between two responses, so that a lower one proves nothing.
+    /// Under a total order: whether a delete may have made the store forget the key, and so restart its versions, between the
+    /// operations `earlier` and `later`. A lower version then proves nothing. Always false under [`Order::RealTime`].
     pub(crate) fn may_have_restarted(&self, later: OpId, earlier: OpId) -> bool {
         if self.order(later) == Order::RealTime {
             return false;
@@ -379,18 +381,19 @@ impl<'h> VersionIndex<'h> {
         self.last_writes[life]
     }
 
-    /// The latest end among the key's deletes invoked before this response arrived; `START` if there are none.
+    /// The latest end among the key's deletes that did not fail and were invoked before this response arrived. `Moment::END` if
+    /// one of them is indeterminate, and `Moment::START` if there are none.
     pub(crate) fn deleted_until(&self, op_id: OpId) -> Moment {
         let entry = self.entry_at(op_id);
         self.deletes[entry.key].last_end(entry.end)
     }
 
-    /// Whether a key is a set or a cart.
+    /// Whether a key is a set or a shopping cart, that is, whether it has an `add` operation.
     pub(crate) fn is_set(&self, key: KeyId) -> bool {
         self.sets[key]
     }
 
-    /// Whether a key may have been deleted at any time.
+    /// Whether the history has a delete of this key that did not fail.
     pub(crate) fn is_deleted(&self, key: KeyId) -> bool {
         !self.deletes[key].is_empty()
     }
@@ -434,7 +437,8 @@ impl<'h> VersionIndex<'h> {
         entry
     }
 
-    /// Appends the dots of a clock such as `{"n1/3": 5}` to `self.dots`, and returns their range. None for any other shape.
+    /// Appends the dots of a clock such as `{"n1/3": 5}` to `self.dots`, sorted by actor and without zero counters, and returns
+    /// their range. None for any other shape.
     fn read_clock(&mut self, key: KeyId, context: &'h CausalContext) -> Option<Span> {
         let start = self.dots.len();
         for &(ref name, counter) in context.clock()? {

@@ -23,8 +23,9 @@ struct Object {
     replaced: bool,
 }
 
-/// The apparent initial values: one value for all objects, or a JSON object with a value per key. None if no value was
-/// observed before it could have been written, or if the model has no rule for this.
+/// The apparent initial values: those that were read before any write of them was invoked and before any write was acknowledged.
+/// Returns one value if all such reads agree, and otherwise a JSON object with the non-null value of each key. None if there is
+/// no non-null value, if the one value is itself a JSON object, or if `model` does not support the inference.
 #[must_use]
 pub fn held_at_first(model: &str, events: &[Event]) -> Option<Value> {
     let Initial::Written { values: Some(mentions), .. } = rule_of(model) else { return None };

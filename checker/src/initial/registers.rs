@@ -11,7 +11,8 @@ use crate::finding::{Facts, Finding};
 use crate::history::{Event, EventType, Process};
 use crate::model::descriptor::initial_value;
 
-/// Swaps a register's initial value and null. `initial` is one value for all registers, or an object with one for each.
+/// Replaces `value` with null if it is the initial value of the register `key`, and with that initial value if it is null.
+/// `initial` is one value for all registers, or an object with one for each.
 fn swap(key: &Value, value: &mut Value, initial: &Value) {
     match initial_value(key, initial) {
         Some(initial) if value == initial => *value = Value::Null,

@@ -63,7 +63,8 @@ impl Bank {
         Self { initial: None }
     }
 
-    /// The expected accounts and total, and the read that they were inferred from, if any.
+    /// The expected accounts and total, and the snapshot that they were inferred from, if any. Without given initial balances,
+    /// the accounts also include all that transfers name, and the total is unknown if there is no snapshot.
     fn books<'h>(&self, operations: &[Operation<'h>]) -> (Expected, Option<Operation<'h>>) {
         if let Some(initial) = &self.initial {
             return (Expected::of(initial), None);
@@ -81,7 +82,7 @@ impl Bank {
         (books, source)
     }
 
-    /// Collects what the reads are checked against.
+    /// Collects what the reads are checked against: the expected accounts and total, and the transfers that did not fail.
     fn ledger<'h>(&self, operations: &[Operation<'h>]) -> Ledger<'h> {
         let (books, source) = self.books(operations);
         let transfers: Vec<Transfer<'_>> = operations.iter().filter_map(Transfer::of).collect();
@@ -153,7 +154,8 @@ impl<'h> Transfer<'h> {
         })
     }
 
-    /// The position of its completion. `None` if it may take effect at any later time.
+    /// The history position of its completion. `None` if it is indeterminate or assumed, and so may take effect at any later
+    /// time.
     pub(super) fn ended(&self) -> Option<usize> {
         self.operation.ret.filter(|_| !self.is_assumed && self.operation.outcome() != Outcome::Info)
     }
@@ -165,7 +167,7 @@ impl<'h> Transfer<'h> {
     }
 }
 
-/// The first operation that is neither a read nor a well-formed transfer. Failed operations are ignored, because they
+/// The first operation that is not a read, a replica read or a well-formed transfer. Failed operations are ignored, because they
 /// have no effect.
 pub(crate) fn malformed<'o, 'h>(operations: &'o [Operation<'h>]) -> Option<&'o Operation<'h>> {
     operations.iter().find(|op| {
@@ -181,7 +183,7 @@ pub(crate) fn reads<'o, 'h>(operations: &'o [Operation<'h>]) -> impl Iterator<It
     operations.iter().filter(|operation| operation.f() == "read" && operation.outcome() == Outcome::Ok)
 }
 
-/// Whether a read observes all accounts at one point in time.
+/// Whether a read observes all accounts at one point in time: its `via` is `txn` or absent, and it is not eventually consistent.
 pub(crate) fn is_snapshot(read: &Operation<'_>) -> bool {
     read.via().is_none_or(|via| via == "txn") && !read.is_eventual()
 }
@@ -250,7 +252,8 @@ pub(crate) struct WrongTotals {
     pub(super) lasting: Option<PersistentError>,
 }
 
-/// A wrong total that several snapshots in a row show, or the last one: the stored balances may be wrong from then on.
+/// A wrong total that several snapshots in a row show, or that the last snapshot shows. The stored balances may be wrong from
+/// then on.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct PersistentError {
     /// The invocation of the last snapshot with the correct total before the error. `None` if there was none.
@@ -269,8 +272,9 @@ pub(super) struct PersistentError {
 }
 
 impl WrongTotals {
-    /// The finding that accounts for a read: the read's own if its total is wrong, or else that of the persistent error
-    /// if the stored balances may have been wrong by then. `None` if neither applies.
+    /// The anomaly name and cause that account for a read: the read's own if its total is wrong, or else those of the persistent
+    /// wrong total (`lasting`), if the read ended after the start of the last correct snapshot before that error, and is not that
+    /// snapshot. `None` if neither applies.
     pub(crate) fn blame(&self, read: &Operation<'_>) -> Option<Blame> {
         let lasting =
             self.lasting.filter(|lasting| read.ret > lasting.since && Some(read.call) != lasting.since);
@@ -281,7 +285,8 @@ impl WrongTotals {
         self.by_read.is_empty()
     }
 
-    /// Records a snapshot whose total is off by `gap`. `since` is the invocation of the last correct snapshot.
+    /// Records a snapshot whose total exceeds the expected one by `gap` (negative if money is missing) under the finding `blame`,
+    /// and starts or extends the persistent error. `since` is the position of the invocation of the last correct snapshot.
     fn add(&mut self, read: &Operation<'_>, blame: Blame, gap: i128, since: Option<usize>) {
         self.by_read.insert(read.index, blame);
         let first = PersistentError {
@@ -405,7 +410,8 @@ impl Audit<'_, '_> {
         Ok(())
     }
 
-    /// Checks the total of a snapshot that shows every account.
+    /// Compares the `total` of a snapshot that shows every account with the `expected` one. If they differ, records a finding:
+    /// `money-created` or `money-lost`, else `torn-read`, else `wrong-total`. Snapshots must be passed in order of completion.
     fn total(&mut self, operation: &Operation<'_>, total: i128, expected: i128) {
         let Operation { index, call, ret, .. } = *operation;
         if total == expected {

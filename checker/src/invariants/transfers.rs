@@ -17,7 +17,7 @@
 //!
 //! - Without `--initial`, an early loss in a bank of very few accounts may also fit other initial balances and stale
 //!   reads.
-//! - Faults with the same effect cannot be told apart, such as a lost transfer and a repeated one in the other direction.
+//! - Faults with the same effect are indistinguishable, such as a lost transfer and a repeated one in the other direction.
 //!   The finding lists both.
 //! - The later reads are `unknown` if no single faulty transfer explains a series of wrong reads, or after 32 faulty
 //!   transfers.
@@ -137,7 +137,8 @@ impl Transfers {
         Some(&self.initial).filter(|initial| !initial.is_empty())
     }
 
-    /// Runs every stage of the check except the one for overdrafts, which the caller runs on the returned remainder.
+    /// Runs every stage of the check except the one for overdrafts, which the caller runs on the result's `remainder`. `interim`
+    /// is notified as soon as the history is known to be invalid.
     fn examine_operations<'h>(
         &self,
         operations: &[Operation<'h>],
@@ -229,7 +230,8 @@ impl Transfers {
         Examined { findings, remainder, is_as_reported }
     }
 
-    /// The accounts that are searched together, sorted: those that transfers name, and those that all snapshots show.
+    /// The names of the accounts that are searched together, sorted: those that transfers name, and those for which every
+    /// snapshot has an integer balance. If initial balances were given, the latter must be among them.
     fn accounts<'a>(&self, transfers: &'a [Transfer<'_>], reads: &[&Operation<'a>]) -> Vec<&'a str> {
         let mut accounts: BTreeSet<_> =
             transfers.iter().flat_map(|transfer| [&*transfer.from, &*transfer.to]).collect_tree();
@@ -298,7 +300,9 @@ impl<'h> KnownCauses<'h> {
         Self { totals: Bank::wrong_totals(initial, operations), transfers }
     }
 
-    /// The cause that explains a balance of this account which is outside its range by `gap`.
+    /// The anomaly name and operation index that explain why `read` shows a balance of `account` that is `gap` (positive) outside
+    /// its possible range. That is the cause of a wrong total, if one affects the read. Otherwise it is the last wrongly applied
+    /// transfer on the account that began before the read ended, provided that all such transfers together move at least `gap`.
     pub(crate) fn blame(&self, read: &Operation<'_>, account: &str, gap: i128) -> Option<Blame> {
         let mut concerned = self.transfers.iter().filter(|(_, transfer)| {
             Some(transfer.operation.call) < read.ret && (transfer.from == account || transfer.to == account)
@@ -309,7 +313,8 @@ impl<'h> KnownCauses<'h> {
     }
 }
 
-/// Whether a read is strongly consistent: it must show every write that was acknowledged before it began.
+/// Whether a read must show every write that was acknowledged before it began: it is neither eventually consistent nor a read of
+/// a global index.
 pub(crate) fn is_strong(read: &Operation<'_>) -> bool {
     !read.is_eventual() && read.via() != Some("gsi")
 }
@@ -330,7 +335,7 @@ fn note_indeterminate(late: usize, unseen: usize, findings: &mut Findings) {
     }
 }
 
-/// Records as a stat how many transfers were acknowledged after position `last`, the invocation of the last read, if any
+/// Records as a stat how many transfers were acknowledged after position `last`, the invocation of the last strong read, if any
 /// were.
 fn note_unread(transfers: &[Transfer<'_>], last: Option<usize>, findings: &mut Findings) {
     let unread = transfers.iter().filter(|transfer| transfer.ended() > last).count();
@@ -351,7 +356,9 @@ struct Searches<'a, 'h> {
 }
 
 impl<'h> Searches<'_, 'h> {
-    /// Searches for an order, and for the simplest explanation if there is none.
+    /// Searches for an order of the problem's transfers and reads, and deducts the steps from `budget`. If the history is
+    /// invalid, looks for a simpler explanation than the sweep's and, unless stale reads explain everything, for a transfer that
+    /// stays missing (`absence`). Those two searches have their own budgets.
     fn explain(&self, problem: &Problem<'h>, budget: &mut Budget) -> Swept<'h> {
         let on_refuted = |read: usize| {
             if let Some(interim) = self.interim {
@@ -383,8 +390,8 @@ impl<'h> Searches<'_, 'h> {
     }
 }
 
-/// Removes from `swept` the faults that could be mere torn snapshots, and clears its `refuted` read. Returns the history
-/// indexes of the removed faults' reads.
+/// Removes from `swept` the faults that could be mere torn snapshots, that is, those that are unexplained or transient. Also
+/// clears `swept.refuted`. Returns the history indexes of the removed faults' reads.
 fn take_torn(problem: &Problem<'_>, swept: &mut Swept<'_>) -> BTreeSet<u64> {
     swept.refuted = None;
     let torn =
@@ -392,7 +399,9 @@ fn take_torn(problem: &Problem<'_>, swept: &mut Swept<'_>) -> BTreeSet<u64> {
     torn.map(|fault| problem.reads[fault.read].operation.index).collect()
 }
 
-/// Searches each account separately, because a read that is not a snapshot may observe each at a different time.
+/// Searches each account separately, because a read that is not a snapshot may observe each at a different time, and adds the
+/// faults found to `causes`. Stops at the first account whose reads are not all explained. If that search merely gave up, records
+/// in `findings` how many accounts were checked only against their bounds.
 fn sweep_each<'a, 'h>(
     accounts: &[&'a str],
     searches: &Searches<'_, 'h>,

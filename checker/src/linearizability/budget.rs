@@ -34,7 +34,8 @@ pub(crate) enum StepCost {
     Request,
 }
 
-/// The steps for shrinking one proof, after a search that took `searched` steps for this many operations.
+/// The step limit for shrinking one proof: a floor that depends on `cost` and the number of `operations`, plus a multiple of
+/// `searched`, the steps that the first search took.
 pub(crate) fn shrinking_steps(searched: u64, operations: usize, cost: StepCost) -> u64 {
     let floor = match cost {
         StepCost::Computation => 1_000_000 + SHRINKING_PASSES * operations as u64,
@@ -59,7 +60,8 @@ impl ObjectBudget {
         Self { limits, operations, cost, first_search: None, steps: 0, certificate_steps: 0 }
     }
 
-    /// The limits of the next search for an order.
+    /// The limits of the next search for an order: the object's steps less those of earlier searches. If steps are requests to
+    /// another process, the total is also capped, in proportion to the first search and the number of operations.
     pub(crate) fn for_search(&self) -> Limits {
         let total = match (self.cost, self.first_search) {
             (StepCost::Request, Some(first)) => {
@@ -70,7 +72,8 @@ impl ObjectBudget {
         Limits { steps: total.saturating_sub(self.steps), ..self.limits }
     }
 
-    /// The limits of a trial, which must leave enough of the budget to check the rest of the object.
+    /// The limits of a trial, which is a search under a weaker assumption, such as that reads may lag. It gets a capped fraction
+    /// of the remaining steps, so that enough are left to check the rest of the object.
     pub(crate) fn for_trial(&self) -> Limits {
         let most = TRIAL_STEPS.max(TRIAL_FACTOR * self.first_search.unwrap_or(0));
         Limits { steps: most.min(self.for_search().steps / TRIAL_SHARE), ..self.limits }

@@ -71,7 +71,7 @@ impl Serialize for CausalContext {
 }
 
 impl Names {
-    /// Converts a context, interning its actor names.
+    /// Builds a `CausalContext` from its JSON form, interning its actor names.
     pub fn context(&mut self, value: Value) -> CausalContext {
         CausalContext::read(value, |actor| self.name(actor))
     }

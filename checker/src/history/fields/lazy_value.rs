@@ -38,8 +38,8 @@ enum State {
 }
 
 impl LazyValue {
-    /// A value that holds the packer's steps, which are counted against `room`. None if the packer is empty or its values
-    /// exceed the memory limit.
+    /// A packed value with a copy of the transaction steps collected in `packer`. Charges their number of values to `room`. None
+    /// if `packer` is empty or the memory limit would be exceeded.
     #[must_use]
     pub fn packed(packer: &StepPacker, room: &mut Room) -> Option<Self> {
         let bytes = packer.bytes.as_slice();
@@ -49,7 +49,7 @@ impl LazyValue {
         Some(Self::of_steps(Steps(bytes)))
     }
 
-    /// A copy of steps that are already packed.
+    /// A value that holds a copy of already packed transaction steps.
     pub(crate) fn of_steps(Steps(bytes): Steps<'_>) -> Self {
         let mut inline = [0; INLINE];
         let Some((start, length)) = inline.get_mut(..bytes.len()).zip(u8::try_from(bytes.len()).ok()) else {
@@ -74,7 +74,8 @@ impl LazyValue {
         Self(State::Text(object, OnceBox::new()))
     }
 
-    /// The value as a `T`. Unpacks nothing.
+    /// Deserializes the value as a `T`. A value kept as text is parsed without being cached; packed steps are unpacked and
+    /// cached.
     #[doc(hidden)]
     pub fn parse<T: DeserializeOwned>(&self) -> Result<T, serde_json::Error> {
         match &self.0 {
@@ -90,7 +91,7 @@ impl LazyValue {
         matches!(self.0, State::Text(..))
     }
 
-    /// The same value, with the API calls that it was derived from.
+    /// Attaches `observation`, the API calls that the value was derived from. Returns the value unchanged if it is `None`.
     #[must_use]
     pub fn derived_from(self, observation: Option<Observation>) -> Self {
         match observation {
@@ -129,7 +130,7 @@ impl LazyValue {
         }
     }
 
-    /// A copy of the value.
+    /// A copy of the value as parsed JSON. Packed steps are unpacked without being cached.
     #[must_use]
     pub fn to_value(&self) -> Value {
         if self.is_text() {
@@ -148,7 +149,7 @@ impl LazyValue {
         }
     }
 
-    /// Whether it is neither kept as text nor derived from recorded calls.
+    /// Whether the value is not kept as JSON text and has no recorded API calls attached. An API name alone is allowed.
     pub(crate) fn is_plain(&self) -> bool {
         match &self.0 {
             State::Parsed(_) | State::Short(..) | State::Long(..) => true,

@@ -202,7 +202,7 @@ const REASONS_MAX: usize = 1 << 12;
 /// A string of up to 15 bytes packed into two words, little-endian, with the length in the top byte.
 pub(crate) type Letters = (u64, u64);
 
-/// Packs a string, if it is short enough.
+/// Packs a string's bytes and length into two `u64`s, for use as a hash key. None if it is longer than 15 bytes.
 #[inline]
 pub(crate) fn letters(text: &str) -> Option<Letters> {
     let bytes = text.as_bytes();

@@ -21,7 +21,7 @@ const APIS: [&str; 15] = [
     "UpdateTable",
 ];
 
-/// What a completion's value was derived from.
+/// The DynamoDB API that a completion's value came from, such as `GetItem`, and optionally the recorded calls as JSON text.
 #[derive(Debug, Clone)]
 pub struct Observation {
     pub(crate) api: &'static str,

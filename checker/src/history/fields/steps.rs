@@ -59,7 +59,7 @@ pub struct StepPacker {
 }
 
 impl StepPacker {
-    /// Begins a transaction.
+    /// Discards all packed steps, to begin the next transaction.
     #[inline]
     pub fn clear(&mut self) {
         self.bytes.clear();
@@ -74,12 +74,13 @@ impl StepPacker {
         self.value(key)
     }
 
-    /// Ends a step whose value is a scalar.
+    /// Ends the current step with a scalar value. None for an integer whose magnitude is 2^60 or more.
     pub fn value(&mut self, value: Scalar<'_>) -> Option<()> {
         put(&mut self.bytes, value, &mut 0)
     }
 
-    /// Adds an element to the step's list. Rejects null, which in an invocation is a wildcard.
+    /// Adds an element to the current step's list. None for null, which in an invocation is a wildcard, and for an integer whose
+    /// magnitude is 2^60 or more.
     #[inline]
     pub fn element(&mut self, element: Scalar<'_>) -> Option<()> {
         self.values += 1;
@@ -141,7 +142,8 @@ impl Packed<'_> {
     }
 }
 
-/// Takes a value from the front of the bytes. An integer is relative to `last`, and replaces it.
+/// Decodes one value from the front of `bytes`, and advances past it. An integer is stored as its difference from `last`, and
+/// becomes the new `last`. None if the bytes are empty or malformed.
 #[inline]
 fn take<'t>(bytes: &mut &'t [u8], last: &mut i64) -> Option<Packed<'t>> {
     let mut header = u64::from(*bytes.split_off_first()?);
@@ -205,7 +207,8 @@ impl Step<'_> {
 pub(crate) struct Steps<'t>(pub(crate) &'t [u8]);
 
 impl Steps<'_> {
-    /// Whether `completed` cannot be the result of these steps: see [`contradicts`](crate::history::contradicts).
+    /// Whether `completed` cannot be the result of these invoked steps: they differ in number, or in a function, key or value. In
+    /// a read step, a null key or value on either side matches anything.
     pub(crate) fn contradict(mut self, mut completed: Self) -> bool {
         if self == completed {
             return false;

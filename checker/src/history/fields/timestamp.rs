@@ -19,7 +19,7 @@ enum TimestampForm {
 }
 
 impl Timestamp {
-    /// Nanoseconds of whatever clock the store uses, and the node.
+    /// A timestamp of `ns` nanoseconds on the store's clock, with `node` to break ties.
     #[must_use]
     pub fn new(ns: i64, node: impl Into<Name>) -> Self {
         Self(TimestampForm::Parts(ns, node.into()))
@@ -59,7 +59,7 @@ impl Serialize for Timestamp {
 }
 
 impl Names {
-    /// Converts a timestamp, interning its node name.
+    /// Builds a `Timestamp` from its JSON form, interning its node name.
     pub fn timestamp(&mut self, value: Value) -> Timestamp {
         Timestamp::read(value, |node| self.name(node))
     }

@@ -14,7 +14,8 @@ use std::borrow::Cow;
 /// The fewest digits of an integer that may not fit in 64 bits.
 const DIGITS: usize = 19;
 
-/// Quotes the line's big integers and marks the strings that look like them. None if it has neither.
+/// A copy of a JSON line with its big integers quoted and marked, and one more mark on each string that looks like such an
+/// integer. None if the line needs no change.
 pub(super) fn exact(line: &[u8]) -> Option<Vec<u8>> {
     if !has_long_digits(line) && !line.contains(&b'\\') {
         return None;

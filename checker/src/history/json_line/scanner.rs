@@ -61,7 +61,7 @@ impl<'t> Scanner<'t> {
         }
     }
 
-    /// Consumes this punctuation mark and the white space around it.
+    /// Consumes the punctuation byte `mark` and the white space around it. None if another byte comes next.
     #[inline(always)]
     fn mark(&mut self, mark: u8) -> Option<()> {
         if self.peek() != mark {
@@ -75,7 +75,7 @@ impl<'t> Scanner<'t> {
         Some(())
     }
 
-    /// Consumes these bytes, if they come next.
+    /// Consumes `word` if it comes next, and returns whether it did.
     #[inline(always)]
     fn word<const N: usize>(&mut self, word: &[u8; N]) -> bool {
         let found = self.line.as_bytes().get(self.at..).and_then(<[u8]>::first_chunk) == Some(word);
@@ -242,7 +242,8 @@ impl<'t> Scanner<'t> {
     }
 }
 
-/// Lets `serde_json` read the value at the start of `text` into a field, and returns its length.
+/// Parses the value at the start of `text` with `serde_json`, stores it as `field` of `draft`, and returns its length in bytes.
+/// None on any error, or if the value contains an integer beyond 64 bits or a string that looks like one.
 #[inline(never)]
 fn one_value(text: &str, field: Field, draft: &mut Draft, names: &mut Names) -> Option<usize> {
     let mut json = serde_json::Deserializer::from_str(text);
@@ -253,7 +254,7 @@ fn one_value(text: &str, field: Field, draft: &mut Draft, names: &mut Names) -> 
     numbers::exact(text.as_bytes().get(..length)?).is_none().then_some(length)
 }
 
-/// The rest of an object, of which only the next value is wanted.
+/// A `MapAccess` without keys, which yields the deserializer's next JSON value as the value of an entry.
 struct OneValue<'j, 't>(&'j mut serde_json::Deserializer<StrRead<'t>>);
 
 impl<'t> MapAccess<'t> for OneValue<'_, 't> {

@@ -8,7 +8,7 @@ use serde_json::{Map, Value};
 
 use crate::history::{Name, Names, Room};
 
-/// Reads null as `None`.
+/// Wraps the visitor `V`: reads null as `None`, and anything else as `Some` of what `V` reads.
 pub(super) struct Maybe<V>(pub(super) V);
 
 impl<'de, V: serde::de::Visitor<'de>> DeserializeSeed<'de> for Maybe<V> {

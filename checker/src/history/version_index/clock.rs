@@ -49,7 +49,7 @@ pub(crate) fn meet(clock: &[Dot], other: &[Dot]) -> bool {
     false
 }
 
-/// Adds a dot to a clock, keeping it sorted.
+/// Makes a clock cover `dot`: raises its actor's counter if that is lower, or inserts the dot in order.
 pub(crate) fn add(clock: &mut Vec<Dot>, dot: Dot) {
     match clock.binary_search_by_key(&dot.actor, |own| own.actor) {
         Ok(at) => clock[at].counter = clock[at].counter.max(dot.counter),

@@ -43,7 +43,7 @@ struct CachedActor {
 }
 
 impl<'h> Actors<'h> {
-    /// The id of the key's actor with this name.
+    /// The id of the key's actor with this interned name, assigned if the actor is new.
     pub(super) fn named(&mut self, key: KeyId, name: &'h Name) -> ActorId {
         let address = name.address();
         let recent = self.recent.reach(key).known;
@@ -51,7 +51,8 @@ impl<'h> Actors<'h> {
         met.map_or_else(|| self.number(key, name, Some(address)), |met| met.number)
     }
 
-    /// The id of the key's actor with this name. `address` is that of its [`Name`], if it has one.
+    /// The id of the key's actor with this name, assigned if the actor is new. `address` is that of the interned [`Name`], if
+    /// there is one, and is only cached for later lookups.
     pub(super) fn number(&mut self, key: KeyId, name: &'h str, address: Option<usize>) -> ActorId {
         let next = ActorId::new(self.names.len());
         let number = match letters(name) {

@@ -35,7 +35,8 @@ impl Sessions {
         Self { all: IdVec::default(), crowded: crowded(operations), known: HashMap::default() }
     }
 
-    /// The id of an operation's session, and its count of acknowledged operations, which the caller maintains.
+    /// The id of an operation's session, assigned if the session is new, and the session's count of acknowledged operations,
+    /// which starts at 0 and which the caller maintains.
     pub(super) fn number(&mut self, operation: &Operation<'_>) -> (SessionId, &mut u32) {
         let session = Session::of(operation, &self.crowded);
         let (number, answered) = self.known.entry(session).or_insert_with(|| (self.all.push(session), 0));

@@ -86,7 +86,8 @@ struct Source {
     last_end: Moment,
 }
 
-/// A moment as a position in the real-time order. `Moment::END` becomes `ANYTHING`.
+/// Converts a moment (a point in the order of events) to a position in the real-time order. `Moment::END`, the end of an
+/// indeterminate operation, becomes `ANYTHING`, the greatest position.
 fn after(moment: Moment) -> u64 {
     if moment == Moment::END { ANYTHING } else { u64::from(u32::from(moment)) }
 }

@@ -16,12 +16,14 @@ const LASTING: u64 = 1_000_000_000;
 pub(super) struct Ending {
     /// The completion of the last snapshot with the correct total. A wrong total before that may be a torn read.
     pub(super) right_until: Option<usize>,
-    /// The permanently wrong total, and the first and last snapshot that return it.
+    /// The permanently wrong total, and the indexes of the first and last snapshot after the last transfer, which return it.
     pub(super) left: Option<(i128, [u64; 2])>,
 }
 
 impl Ending {
-    /// Derives the ending from the snapshots among `reads`, which must be sorted by completion.
+    /// Finds when the total was last correct and whether it ends permanently wrong, from the snapshots among `reads` that show
+    /// exactly the expected accounts. `reads` must be sorted by completion. Both fields are `None` if the expected total is
+    /// unknown.
     pub(super) fn of(ledger: &Ledger<'_>, reads: &[&Operation<'_>]) -> Self {
         let Some(expected) = ledger.books.total else { return Self::default() };
         let totals = reads.iter().filter(|read| is_snapshot(read)).filter_map(|&read| {

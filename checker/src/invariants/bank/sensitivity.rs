@@ -120,7 +120,8 @@ impl<'b, 'h> Subject<'b, 'h> {
         }
     }
 
-    /// Samples the sites for one kind of fault, within the plan's limits on injections and operations.
+    /// A stratified random sample of the sites for one kind of fault. It has at most `plan.injections` sites, and at most this
+    /// kind's equal part of `plan.operations`.
     fn picked(&self, kind: FaultKind, plan: &SensitivityPlan<'_>) -> Sampled<Fault> {
         let places = self.places(kind) as u64;
         let affordable = (plan.operations / FaultKind::ALL.len() as u64).max(1);
@@ -139,7 +140,7 @@ impl Transfer<'_> {
         self.amount > 0 && self.from != self.to && exists(&self.from) && exists(&self.to)
     }
 
-    /// The position of its completion. Only acknowledged transfers are mutated.
+    /// The history position of its completion, or `usize::MAX` if it has none.
     fn answered(&self) -> usize {
         self.operation.ret.unwrap_or(usize::MAX)
     }
@@ -170,7 +171,8 @@ impl<'b, 'h> Subject<'b, 'h> {
         if is_refuted { Ok(()) } else { Err(&INDISTINGUISHABLE) }
     }
 
-    /// Chooses the mutation for a fault. An error says why it cannot be observed.
+    /// Chooses which account a fault changes and by how much, at random but reproducibly from `seed`. Fails with the reason
+    /// `INDISTINGUISHABLE` if the read cannot be torn.
     fn mutation(&self, fault: Fault, seed: u64) -> Result<Mutation<'_, 'h>, &'static Reason> {
         let mut rng = Rng::new(seed, ((fault.place as u64) << 8) | (fault.kind as u64 + 1));
         match fault.kind {
@@ -210,7 +212,8 @@ impl<'b, 'h> Subject<'b, 'h> {
         near.find(|transfer| transfer.overlaps(read))
     }
 
-    /// The first snapshot that the mutation changes. Later ones change in the same way.
+    /// The first snapshot, in order of invocation, that the mutation changes. `None` if no snapshot is invoked after a half
+    /// transfer.
     fn look(&self, mutation: &Mutation<'_, 'h>) -> Option<&Operation<'h>> {
         let since = match mutation {
             Mutation::Torn { call, .. } => self.snapshots.partition_point(|read| read.call < *call),
@@ -230,7 +233,8 @@ impl<'b, 'h> Subject<'b, 'h> {
         if shows { book(balances_of(read)?, account, by) } else { None }
     }
 
-    /// The reason why no snapshot shows the mutation.
+    /// The reason why no snapshot shows the mutation. For a half transfer it is `CONCURRENT` if a snapshot overlaps the transfer,
+    /// and `NO_LATER_READ` if no read of any kind follows it. In all other cases it is `INDISTINGUISHABLE`.
     fn excuse(&self, mutation: &Mutation<'_, 'h>) -> &'static Reason {
         let Mutation::Half { transfer, .. } = mutation else { return &INDISTINGUISHABLE };
         let is_open = |read: &Operation<'_>| read.ret.is_some_and(|end| end > transfer.operation.call);
@@ -243,7 +247,7 @@ impl<'b, 'h> Subject<'b, 'h> {
         }
     }
 
-    /// Whether the check rejects the read with these balances.
+    /// Whether the bank check reports an anomaly for this read alone, if it returns the balances `shown`.
     fn refutes(&self, read: &Operation<'h>, shown: Accounts) -> bool {
         let Some(completion) = read.completion else { return false };
         let changed = Event { value: shown.into(), ..completion.clone() };
@@ -272,14 +276,15 @@ fn balance(balances: &Accounts, account: &str) -> i128 {
     balances.get(account).and_then(Value::as_i64).unwrap_or_default().into()
 }
 
-/// Adds `by` to an account's balance. `None` on overflow.
+/// The balances with `by` added to `account`, which counts as 0 if it is missing. `None` on overflow.
 fn put(mut balances: Accounts, account: &str, by: i128) -> Option<Accounts> {
     let changed = i64::try_from(balance(&balances, account) + by).ok()?;
     balances.insert(account.to_owned(), changed.into());
     Some(balances)
 }
 
-/// Like `put`, but takes any shortfall from other accounts, so that no balance becomes negative.
+/// A copy of the balances with `by` added to `account`. If that would make it negative, it becomes 0 and the shortfall is taken
+/// from other accounts, as far as they have money. `None` on overflow.
 fn book(balances: &Accounts, account: &str, by: i128) -> Option<Accounts> {
     let mut missing = -(balance(balances, account) + by).min(0);
     let mut booked = put(balances.clone(), account, by + missing)?;

@@ -56,8 +56,8 @@ impl Search<'_> {
         false
     }
 
-    /// The transfers that have funds and may come next in real time, each as a list of `pending` and an index into that
-    /// list. Required transfers come first, and each list is sorted by completion.
+    /// The pending transfers that have funds and may come next in real time, each as `(list, index)` into `pending`: list 0 is
+    /// required, and list 1 optional. Required transfers come first, and each list is sorted by completion.
     fn candidates(&self) -> Vec<(usize, usize)> {
         let mut deadline = usize::MAX;
         let mut places = Vec::new();

@@ -42,8 +42,8 @@ pub(crate) fn blind_spots(report: &Report) -> Vec<String> {
     spots
 }
 
-/// Converts a report to a result that includes these notes. Use it when the check is called directly: an evaluation
-/// adds the notes itself.
+/// Adds a note for each violation that the check could have missed (a blind spot) to the report, and converts it to a result. Use
+/// it when the check is called directly: when it runs as part of an evaluation, that adds the notes.
 pub(crate) fn result_with_blind_spots(mut report: Report, history: &History<'_>) -> CheckResult {
     let spots = blind_spots(&report);
     report.notes.extend(spots.into_iter().map(|spot| Note::new(NoteKind::BlindSpot, spot)));

@@ -76,7 +76,8 @@ impl<'h> Bounds<'h> {
     }
 }
 
-/// For each account that the transfers name, its initial bounds and the running sums of its transfers.
+/// For each account that the transfers name, the bounds of its initial balance and the running sums of its transfers. `transfers`
+/// must be sorted by invocation.
 fn accounts<'t>(initial: &Balances, transfers: &'t [Transfer<'_>]) -> BTreeMap<&'t str, Account> {
     let sides = |transfer: &'t Transfer<'_>| {
         let sides = [(&*transfer.from, -transfer.amount), (&*transfer.to, transfer.amount)];
@@ -102,8 +103,8 @@ fn accounts<'t>(initial: &Balances, transfers: &'t [Transfer<'_>]) -> BTreeMap<&
     accounts
 }
 
-/// Running sums, as entries of a position in the history, the credits so far, and the debits so far (which are
-/// negative).
+/// Cumulative credits and debits of one account. Each entry is (position in the history, credits so far, debits so far), in order
+/// of position. Debits are negative.
 #[derive(Debug, Default)]
 struct RunningSums(Vec<(usize, i128, i128)>);
 
@@ -113,7 +114,7 @@ impl RunningSums {
         self.0.push((moment, came + by.max(0), went + by.min(0)));
     }
 
-    /// Raises the sums to at least these credits and debits from this position on.
+    /// Records that from position `moment` on, the credits are at least `came` and the (negative) debits at most `went`.
     fn reach(&mut self, moment: usize, came: i128, went: i128) {
         let known = self.before(usize::MAX);
         if came > known.0 || went < known.1 {
@@ -121,7 +122,7 @@ impl RunningSums {
         }
     }
 
-    /// The credits and debits before this position.
+    /// The sums of the credits and of the (negative) debits before position `moment`.
     fn before(&self, moment: usize) -> (i128, i128) {
         let count = self.0.partition_point(|&(at, ..)| at < moment);
         count.checked_sub(1).map_or((0, 0), |last| (self.0[last].1, self.0[last].2))
@@ -153,8 +154,8 @@ impl Account {
         Self { first: initial.map_or(UNKNOWN, |&first| (first.into(), first.into())), ..Self::default() }
     }
 
-    /// Returns the violation if `observed` is outside its bounds. Otherwise, if it is trusted, narrows the bounds for
-    /// later reads.
+    /// Compares `observed`, the balance of `account` in `read`, with its bounds, and returns the violation if it is outside them.
+    /// Otherwise, if `is_trusted`, narrows the bounds for later reads. Reads must be passed in order of completion.
     fn check<'h>(
         &mut self,
         read: &Operation<'h>,

@@ -91,7 +91,9 @@ impl<'a, 'h> Causes<'a, 'h> {
         self.found.is_empty() && self.rest.is_none() && self.refuted.is_none()
     }
 
-    /// Records the result of a sweep over all accounts, or over one.
+    /// Records the result of a sweep of `problem`, which covers `account` alone or, with `None`, all accounts: its faults, its
+    /// first read without an order, and where it ended early. The read of each fault that is not lasting is excluded from later
+    /// searches.
     pub(super) fn add(&mut self, problem: &Problem<'h>, account: Option<&'a str>, swept: Swept<'h>) {
         let Swept { faults, end, refuted, absence: lasting } = swept;
         let operation = |read: usize| problem.reads[read].operation;
@@ -131,7 +133,8 @@ impl<'a, 'h> Causes<'a, 'h> {
         Problem::new(&[account], self.initial, &self.with_faults(None, |name| name == account), &reads)
     }
 
-    /// The transfers, including the effects of lasting faults, and the reads that no fault has excluded.
+    /// The transfers, plus assumed transfers that model the lasting faults, and the reads of which no fault has excluded any
+    /// balance.
     pub(super) fn remainder(&self) -> (Vec<Transfer<'h>>, Vec<&'a Operation<'h>>) {
         let excluded: BTreeSet<u64> = self.left_out.iter().map(|&(read, _)| read).collect();
         let reads = self.reads.iter().copied().filter(|read| !excluded.contains(&read.index));
@@ -143,8 +146,8 @@ impl<'a, 'h> Causes<'a, 'h> {
         [None, Some(account)].iter().all(|&account| !self.left_out.contains(&(read.index, account)))
     }
 
-    /// The transfers of the `wanted` accounts, plus assumed transfers that model the lasting faults, sorted by
-    /// invocation. `except` is the index in `found` of a fault to leave out.
+    /// The transfers that touch an account for which `wanted` is true, plus assumed transfers that model the lasting faults,
+    /// sorted by invocation. A fault that ends also gets its reversal. `except` is the index in `found` of a fault to leave out.
     fn with_faults(&self, except: Option<usize>, wanted: impl Fn(&str) -> bool) -> Vec<Transfer<'h>> {
         let is_wanted = |transfer: &&Transfer<'h>| wanted(&transfer.from) || wanted(&transfer.to);
         let mut transfers: Vec<_> = self.transfers.iter().filter(is_wanted).cloned().collect();
@@ -203,8 +206,9 @@ impl<'a, 'h> Causes<'a, 'h> {
         }
     }
 
-    /// Reclassifies stale reads as a loss if enough of them miss the same transfer for good. Returns the replacements,
-    /// by their index in `found`.
+    /// Reclassifies stale reads as a lost transfer if at least `Persistence::RESPONSES` of them miss the same transfer, and each
+    /// has a balance that never returns to its bounds. `by_read` holds the out-of-bounds balances by the history index of their
+    /// read. Returns the replacement faults, by their index in `found`.
     ///
     /// Snapshots and other reads are searched separately, so each search alone may see too few misses to conclude this.
     fn losses(&self, by_read: &BTreeMap<u64, Vec<OutOfBounds<'h>>>) -> BTreeMap<usize, Found<'a, 'h>> {
@@ -230,8 +234,9 @@ impl<'a, 'h> Causes<'a, 'h> {
         losses
     }
 
-    /// The proof of the lasting fault `found[at]`: the balances of the first read that are outside their bounds without
-    /// the fault, but not with it. Empty if the bounds do not prove the fault.
+    /// The proof of the lasting fault `found[at]`, whose effect on the balances is `effect`: the balances that are outside their
+    /// bounds without the fault but not with it, of the first read that has any. `remaining` holds those that are outside with
+    /// all faults assumed. Empty if the bounds do not prove the fault.
     fn proof_of(
         &self,
         at: usize,
@@ -317,8 +322,9 @@ impl<'a, 'h> Causes<'a, 'h> {
     }
 }
 
-/// The evidence given by `proof`, the out-of-bounds balances of one read. `lasting` is the number of reads that are
-/// wrong about an account that never returns to its bounds.
+/// What `proof`, the out-of-bounds balances of one read, shows about their cause: whether they fit an old state or a lost
+/// transfer, and whether the error persists. `lasting` is the number of reads that are wrong about an account that never returns
+/// to its bounds.
 fn evidence_of_bounds(proof: &[OutOfBounds<'_>], lasting: usize) -> Evidence {
     let may_be_loss = !proof.is_empty() && proof.iter().all(|wrong| wrong.may_be_loss);
     Evidence {
@@ -334,8 +340,9 @@ fn evidence_of_bounds(proof: &[OutOfBounds<'_>], lasting: usize) -> Evidence {
     }
 }
 
-/// Builds a finding that is named after the main cause of `evidence`. `transfer` is the history index of the transfer
-/// at fault, and `earlier` that of the last correct read.
+/// Builds the finding for a wrong read, whose anomaly name is that of the cause which fits `evidence` best. `reading` is the read
+/// with the balances to quote. `transfer` is the history index of the transfer at fault, and `earlier` that of the last correct
+/// read.
 pub(super) fn named(
     evidence: Evidence,
     reading: Reading,
@@ -371,7 +378,7 @@ fn with_proof(mut finding: Finding, proof: &[OutOfBounds<'_>]) -> Finding {
     finding
 }
 
-/// The transfers that could explain a read, each with a cause that fits. Those of the finding's own cause come first.
+/// Up to `SUSPECTS` transfers that could explain a wrong read, each with a cause that fits. Those of the main cause come first.
 fn suspects(symptom: &Symptom<'_>) -> Vec<Suspect> {
     let causes = causes(symptom.evidence());
     let mut suspects = Vec::new();
@@ -401,7 +408,8 @@ pub(super) fn is_same_read(one: &OutOfBounds<'_>, other: &OutOfBounds<'_>) -> bo
     one.read.index == other.read.index
 }
 
-/// Quotes the out-of-bounds balances of one read. `wrong` must not be empty.
+/// A read with up to `QUOTED` of its out-of-bounds balances and their bounds, for a finding to quote. `wrong` must belong to one
+/// read, and must not be empty.
 pub(super) fn reading(wrong: &[OutOfBounds<'_>]) -> Reading {
     let balance = |wrong: &OutOfBounds<'_>| Balance {
         account: wrong.account.to_owned(),
@@ -411,7 +419,8 @@ pub(super) fn reading(wrong: &[OutOfBounds<'_>]) -> Reading {
     Reading { read: (&wrong[0].read).into(), balances: wrong.iter().take(QUOTED).map(balance).collect() }
 }
 
-/// The balances that a read shows for these accounts.
+/// A read with the balances that it shows for these accounts, without bounds, for a finding to quote. Skips accounts for which it
+/// has no integer.
 pub(super) fn quoted(read: &Operation<'_>, accounts: &[&str]) -> Reading {
     let balance = |&account: &&str| {
         let observed = read.result()?.get(account).and_then(Value::as_i64)?;

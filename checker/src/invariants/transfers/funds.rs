@@ -28,7 +28,9 @@ use crate::verdict::stats::Stat;
 /// The step limit for both searches together: a base amount, and an additional amount per transfer.
 const STEPS: (u64, u64) = (500_000, 2_000);
 
-/// Reports an overdraft if every order has one. The caller must already have found an order that ignores funds.
+/// Reports an overdraft (`negative-value`) if every order has one. The caller must already have found an order that ignores
+/// funds. Does nothing if a read shows a negative balance, which the `bank` check reports. If the search gives up, the result
+/// is unknown or gets a blind spot.
 ///
 /// `is_as_reported` says whether each transfer had the effect that its response reported. If not, an overdraft only
 /// makes the result unknown.
@@ -68,7 +70,8 @@ pub(super) fn check(
     }
 }
 
-/// An acknowledged transfer that overdraws its account even with all deposits that can precede it.
+/// The first acknowledged transfer to complete that overdraws its account even with all deposits that can precede it. `None` if
+/// there is none, or if nothing bounds the initial balances.
 fn beyond_bounds(problem: &Problem<'_>, respects: Respects) -> Option<Move> {
     let mut most = greatest_origin(problem, respects)?;
     let mut changes = Vec::new();

@@ -22,14 +22,15 @@ use crate::history::Operation;
 use crate::invariants::bank::Transfer;
 use crate::verdict::Budget;
 
-/// A read of an old state, and an acknowledged transfer that it lacks.
+/// A read of an old state, as its index in `problem.reads`, and the first transfer that it misses although that was acknowledged
+/// before the read began, if there is one.
 pub(super) struct LaggingRead {
     pub(super) read: usize,
     pub(super) missed: Option<Move>,
 }
 
-/// Tries to explain all reads by lag, with the read at index `current` up to date. Returns the lagging reads in order
-/// of invocation, or `None` if no such order was found.
+/// Tries to explain all reads by lag, with the read at index `current` of `problem.reads` up to date. Returns the lagging reads
+/// in order of invocation, or `None` if no such order was found within `budget`.
 pub(super) fn lagging_reads(
     problem: &Problem<'_>,
     current: usize,
@@ -79,8 +80,8 @@ pub(super) fn lasting_absence(
     Some(Absence { lag_ns: longest_lag_ns(problem, transfers, &missed_by), ..absence })
 }
 
-/// The longest time for which a read missed a transfer that a later read shows. `missed_by` holds, for each read, the
-/// first transfer that it misses.
+/// The longest time, in nanoseconds, for which a read missed a transfer that a later read shows. `None` if there is no such read.
+/// `missed_by` holds, for each read, the first transfer that it misses.
 fn longest_lag_ns(
     problem: &Problem<'_>,
     transfers: &[Transfer<'_>],
@@ -165,8 +166,8 @@ impl Reach {
         Self(gaps)
     }
 
-    /// Whether the read can be up to date if a fault has this effect, or with `None` if there is no fault. `true` only
-    /// means that the bounds do not rule it out.
+    /// Whether the read that this was built for can be up to date if a fault has the effect `fault`, given as (account, gain)
+    /// pairs, or with `None` if there is no fault. `true` only means that the bounds do not rule it out.
     pub(super) fn allows(&self, fault: Option<Sides>) -> bool {
         self.0.iter().enumerate().all(|(account, &(least, most))| {
             let gain: i128 = fault.iter().flatten().filter(|side| side.0 == account).map(|side| side.1).sum();

@@ -24,7 +24,7 @@ pub(super) enum RealTime {
     Global,
 }
 
-/// A transfer that did not fail.
+/// A transfer that did not fail, with its accounts as indexes into the problem's accounts.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Move {
     pub(super) index: u64,
@@ -82,8 +82,9 @@ pub(super) struct Problem<'h> {
 }
 
 impl<'h> Problem<'h> {
-    /// Builds the problem for `accounts`, which must be sorted, and be either a single account or include all that the
-    /// transfers name. Reads that lack one of the accounts are omitted.
+    /// Builds the problem for `accounts`, which must be sorted, and be either a single account or include all that the transfers
+    /// name. Omits transfers that touch none of the accounts, and reads that lack an integer balance for one of them. The initial
+    /// balances count as unknown unless `initial` has every account.
     pub(super) fn new(
         accounts: &[&str],
         initial: &Balances,
@@ -115,7 +116,8 @@ impl<'h> Problem<'h> {
         problem
     }
 
-    /// What a transfer does to these accounts. None if it concerns none of them.
+    /// A transfer's effect on the problem's accounts, as two (account index, gain) pairs. If it changes only one of them, the
+    /// second gain is 0; for a transfer from an account to itself, both are. None if it concerns none of them.
     pub(super) fn sides(&self, transfer: &Transfer<'_>) -> Option<Sides> {
         let number = |name| self.accounts.binary_search(name).ok();
         Some(match (number(&transfer.from).filter(|_| !transfer.is_half), number(&transfer.to)) {
@@ -157,7 +159,7 @@ impl<'h> Problem<'h> {
     }
 }
 
-/// The balances after these gains.
+/// The balances `held` after adding each (account index, gain) of `gains`.
 pub(super) fn gained(held: &[i128], gains: impl IntoIterator<Item = (usize, i128)>) -> BalanceVector {
     let mut held = held.to_vec();
     gains.into_iter().for_each(|(account, gain)| held[account] += gain);

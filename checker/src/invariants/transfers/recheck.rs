@@ -47,14 +47,14 @@ fn is_permanent(fault: &Fault<'_>) -> bool {
     matches!(fault.symptom, Symptom::Lasting { until: None, .. })
 }
 
-/// Whether `one` has clearly fewer faults than `other`. A small difference may only come from choosing another order of
-/// the same transfers.
+/// Whether `one` has clearly fewer faults than `other`: by at least `CONFIRMING`, and by at least half of its own number. A small
+/// difference may only come from choosing another order of the same transfers.
 fn is_much_simpler(one: &[Fault<'_>], other: &[Fault<'_>]) -> bool {
     one.len() + CONFIRMING.max(one.len() / 2) <= other.len()
 }
 
-/// The read near which to look for a faulty transfer: where the sweep ended early, or else where it last assumed more
-/// than lag, preferring a permanent fault. `None` if no explanation can be simpler than the sweep's.
+/// The index, in the problem, of the read near which to look for a faulty transfer: where the sweep ended early, or else where it
+/// last assumed more than lag, preferring a permanent fault. `None` if no explanation can be simpler than the sweep's.
 fn doubtful_read(swept: &Swept<'_>) -> Option<usize> {
     let others = swept.faults.iter().filter(|fault| fault.symptom.cause() != Cause::Lag);
 
@@ -65,8 +65,9 @@ fn doubtful_read(swept: &Swept<'_>) -> Option<usize> {
     }
 }
 
-/// Tries to explain all reads by lag alone. Returns a fault for each lagging read, or `None` if no such order is found.
-/// `refuted` is as for `faults_of`.
+/// Tries to explain all reads by lag alone, with one of the last few reads up to date. Returns a fault for each lagging read, or
+/// `None` if no such order is found. `refuted` is the index of a read that provably has no order without lag; the fault nearest
+/// to it counts as proven.
 fn with_lag<'h>(
     problem: &Problem<'h>,
     refuted: Option<usize>,
@@ -79,8 +80,9 @@ fn with_lag<'h>(
     })
 }
 
-/// Converts lagging reads to faults. `refuted` is a read that provably has no order without lag. The lagging read that
-/// completes closest to it counts as proven.
+/// Converts each lagging read to an old-state fault. Those before `current`, the index of the up-to-date read, count as
+/// temporary. `refuted` is the index of a read that provably has no order without lag. The lagging read that completes closest to
+/// it counts as proven.
 fn faults_of<'h>(
     problem: &Problem<'h>,
     lagging: &[LaggingRead],
@@ -112,7 +114,9 @@ struct Fit<'h> {
     lagging: Vec<Fault<'h>>,
 }
 
-/// Tries to explain all reads by one faulty transfer near the read `doubtful`: first without lag, and then with it.
+/// Tries to explain all reads by one faulty transfer near the read at index `doubtful`: first without lag, and then with it.
+/// Returns the faults of the lagging reads, followed by one permanent fault that lists the transfers which need the least lag.
+/// `None` if no transfer fits. `attempts` has all transfers that were sent.
 fn with_faulty_transfer<'h>(
     problem: &Problem<'h>,
     attempts: &[Transfer<'h>],
@@ -139,8 +143,9 @@ fn with_faulty_transfer<'h>(
     Some(faults)
 }
 
-/// The faults to try, nearest to `read` first for each assumption. Each must be able to explain the balances of the
-/// last read, and be followed by enough reads to count as permanent. `None` if the history has too few reads.
+/// The suspected faulty transfers to try: up to `TRIED` for each way of being faulty, nearest to the read at index `read` first.
+/// Each must be able to explain the balances of the last read, and be followed by enough reads to count as permanent. `None` if
+/// the history has too few reads.
 fn candidates<'h>(problem: &Problem<'h>, attempts: &[Transfer<'h>], read: usize) -> Option<Vec<Suspect<'h>>> {
     let confirming = problem.reads.iter().nth_back(Persistence::RESPONSES - 1)?.operation.call;
     let reach = Reach::new(problem, problem.reads.len() - 1);
@@ -159,7 +164,8 @@ fn candidates<'h>(problem: &Problem<'h>, attempts: &[Transfer<'h>], read: usize)
     Some(candidates)
 }
 
-/// The candidates under which every read has an order. With `may_lag`, reads other than the last may lag.
+/// The suspected faulty transfers among `candidates` under which every read has an order, each with the reads that must lag for
+/// that. Only with `may_lag` may any lag, and never the last. Stops trying when `budget` runs out.
 fn fitting<'h>(
     problem: &Problem<'h>,
     candidates: &[Suspect<'h>],
@@ -185,8 +191,9 @@ fn fitting<'h>(
     fits
 }
 
-/// Searches for an order without the `lagging` reads. Returns the read at which the search is stuck and whether it
-/// tried every order, or `None` if an order exists.
+/// Searches for an order without the `lagging` reads, which must be sorted. Returns `None` if one exists. Otherwise returns the
+/// index in `problem.reads` of the read at which the search is stuck, and whether it tried every order, which proves that read
+/// wrong.
 fn first_wrong_read(
     problem: &Problem<'_>,
     lagging: &[Fault<'_>],

@@ -57,7 +57,7 @@ pub(super) enum Order {
 /// The limits at which a search ends early.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Limits {
-    /// It needs to order only the reads that complete by this position.
+    /// The search needs to order only the reads that complete by this position in the history.
     pub(super) until: usize,
     /// It gives up after this many steps without progress, plus four times those that it needed to get there.
     pub(super) stalled: u64,
@@ -73,8 +73,8 @@ struct Search<'p, 'h> {
     spent: Budget,
 }
 
-/// Searches from the `seeds`, and deducts the steps taken from `budget`. Also returns all states that were reached, so
-/// that the caller can resume from them.
+/// Searches for an order of the problem's reads and transfers that extends one of the starting states `seeds`, and deducts the
+/// steps taken from `budget`. Returns the result and all states that were reached, from which the caller can resume.
 pub(super) fn search(
     problem: &Problem<'_>,
     seeds: Vec<State>,
@@ -106,8 +106,8 @@ pub(super) fn finds_strict_order(problem: &Problem<'_>, budget: &mut Budget) -> 
     matches!(order, Order::Found { .. })
 }
 
-/// Whether an order without an overdraft is found for the acknowledged transfers that `state` has not applied yet.
-/// `false` proves nothing.
+/// Whether an order without an overdraft is found for the acknowledged transfers that `state` has not applied yet. It may use
+/// unapplied indeterminate ones. `true` if the balances are unknown; `false` proves nothing. Adds its steps to `work`.
 fn can_afford_rest(problem: &Problem<'_>, state: &State, work: &mut u64) -> bool {
     let Some(held) = &state.position.balances else { return true };
     let open = state.position.open.iter().map(|&at| &problem.moves[at]);
@@ -160,10 +160,11 @@ impl Search<'_, '_> {
         ));
     }
 
-    /// Admits the reads and transfers that may come next, and queues the state. The state is dropped if the same
-    /// position was reached with a subset of its indeterminate transfers, since that leaves at least the same choices.
+    /// Extends the state with the reads and transfers that real time allows to come next, and queues it. The state is dropped if
+    /// the same position was reached with a subset of its indeterminate transfers, since that leaves at least the same choices.
     ///
-    /// `since` is the invocation of the read that led here, and `transfers` the number of transfers in that step.
+    /// `since` is the history position at which the read that led here was invoked, and `transfers` the number of transfers
+    /// applied in that step.
     fn add(&mut self, mut state: State, since: usize, transfers: usize) {
         let Problem { reads, moves, .. } = self.problem;
         let position = Rc::make_mut(&mut state.position);
@@ -194,8 +195,8 @@ impl Search<'_, '_> {
         self.enqueue(self.states.len() - 1, 0, transfers);
     }
 
-    /// The late transfers that `state` has not applied, sorted by effect and then by invocation. Of those with the same
-    /// effect, only the first `most` are returned.
+    /// The late transfers that `state` has not applied, as indexes into the problem's moves, sorted by effect and then by
+    /// invocation. Of those with the same effect, only the first `most` are returned.
     fn late(&mut self, state: &State, most: usize) -> Vec<usize> {
         if most == 0 {
             return Vec::new();
@@ -210,7 +211,8 @@ impl Search<'_, '_> {
         equal.flat_map(|equal| equal.iter().take(most)).copied().collect()
     }
 
-    /// Adds the successors of the state at index `at`. Returns whether a greater effort could find more of them.
+    /// Queues the successors of `states[at]` that this `effort` finds, using about `steps_left` steps at most. Each applies some
+    /// transfers and orders one more read. Returns whether a greater effort could find more of them.
     fn expand(&mut self, at: usize, effort: usize, steps_left: u64) -> bool {
         let (problem, state) = (self.problem, self.states[at].clone());
         let Position { reads, open, balances, .. } = &*state.position;

@@ -43,7 +43,7 @@ struct Fault {
     transfer: usize,
 }
 
-/// A bank that passed. Transfers and strong reads are in order of invocation.
+/// The history of a bank that passed the check, prepared for mutation. Transfers and strong reads are in order of invocation.
 struct Subject<'a, 'h> {
     check: &'a Transfers,
     accounts: Vec<&'a str>,
@@ -135,7 +135,8 @@ impl<'h> Subject<'_, 'h> {
         }
     }
 
-    /// The transfers that may take effect between these positions, with the fault.
+    /// Copies of the transfers that may take effect within these history positions. The fault's transfer appears twice if the
+    /// fault is a loss, and not at all if it is a repetition.
     fn mutated(&self, fault: Fault, positions: Range<usize>) -> Vec<Transfer<'h>> {
         let mut mutated = Vec::new();
         for (at, transfer) in self.transfers.iter().enumerate() {

@@ -63,12 +63,13 @@ pub(crate) fn check_of_transfers(promise: &str, initial: Balances) -> Option<Box
     Some(Box::new(SerialOrder { transfers, respects: respected_by(promise)? }))
 }
 
-/// Whether a strong read must show every transfer that was acknowledged before it.
+/// Whether, under the consistency model `promise`, a strong read must show every transfer that was acknowledged before it.
 pub(crate) fn follows_real_time(promise: &str) -> bool {
     order_of(promise) == Respects::RealTime
 }
 
-/// The order that a bank's strong reads must respect.
+/// The order that a bank's strong reads must respect under `promise`: real time, each client's order, or none. An unknown name
+/// and `conservation` require none.
 pub(crate) fn order_of(promise: &str) -> Respects {
     if promise == "dynamodb-region" {
         Respects::RealTime
@@ -165,7 +166,8 @@ impl Check for SerialOrder {
 }
 
 impl SerialOrder {
-    /// Builds the search problem from the transfers and the snapshots, except those that a wrong total accounts for.
+    /// Builds the search problem from the transfers and the snapshots, except those that a wrong total accounts for. The initial
+    /// balances are the given ones, or else those that the history's `--initial` snapshot states.
     fn problem<'h>(&self, operations: &[Operation<'h>], totals: &WrongTotals) -> Problem<'h> {
         let stated = reads(operations).find(|read| read.is_initial()).and_then(whole);
         let initial = self.transfers.given().cloned().or(stated).unwrap_or_default();
@@ -205,8 +207,8 @@ struct Orders<'a, 'h> {
 }
 
 impl Orders<'_, '_> {
-    /// Searches for an order. If there is none, adds a finding whose proof is a minimised set of snapshots that rules one
-    /// out.
+    /// Searches for a serial order that keeps the order `respects`, and returns whether there is one. If there is none, adds a
+    /// finding whose proof is a minimised set of snapshots that rules one out.
     fn check(&mut self, problem: &Problem<'_>, respects: Respects) -> Answer {
         // Ordering only the snapshots is much faster than ordering each transfer.
         if respects == Respects::RealTime && finds_strict_order(problem, &mut self.left) {
@@ -300,7 +302,7 @@ impl Orders<'_, '_> {
     }
 }
 
-/// The index of the last transfer that the client of a read completed before it.
+/// The history index of the last acknowledged transfer that the read's client completed before the read began.
 fn own_transfer(read: &Operation<'_>, operations: &[Operation<'_>]) -> Option<u64> {
     let is_earlier = |op: &&Operation<'_>| op.outcome() == Outcome::Ok && op.ret < Some(read.call);
     let mut own = operations.iter().filter(|op| op.f() == "transfer" && op.session() == read.session());

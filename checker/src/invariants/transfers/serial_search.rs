@@ -35,8 +35,9 @@ pub(super) enum Answer {
     Unknown,
 }
 
-/// Searches for a serial order of the problem that keeps the order `respects`, and deducts the steps from `budget`.
-/// `operations` are those of the problem's history.
+/// Searches for a serial order of the problem's transfers that leads through every snapshot, and deducts the steps from `budget`.
+/// `respects` is the order that it must keep: none, each client's, or real time. `operations` are those of the history, and
+/// supply the clients.
 pub(super) fn search(
     problem: &Problem<'_>,
     operations: &[Operation<'_>],
@@ -100,7 +101,9 @@ pub(super) struct TransferOrder {
     pub(super) order: Vec<Move>,
 }
 
-/// Searches for an order in which the transfers and any `current` snapshot follow real time, and other snapshots may lag.
+/// Searches for an order in which the transfers follow real time, and so does the snapshot at index `current` of `problem.reads`,
+/// if any. Other snapshots may lag. `origin` is `None` if the initial balances are unknown. The search is brief, so `None` proves
+/// nothing. Deducts its steps from `budget`.
 pub(super) fn search_with_lag(
     problem: &Problem<'_>,
     origin: Option<BalanceVector>,
@@ -248,7 +251,7 @@ impl<'p> Search<'p> {
         }
     }
 
-    /// Searches the orders in which the transfers follow real time.
+    /// Searches the orders in which the transfers follow real time, with ever wider beams until one gives a definite answer.
     fn decide_in_real_time(&self, budget: &mut Budget) -> Answer {
         let mut answers = WIDTHS.into_iter().map(|width| self.attempt(true, width, None, budget));
         answers.find(|&answer| answer != Answer::Unknown).unwrap_or(Answer::Unknown)
@@ -279,8 +282,9 @@ impl<'p> Search<'p> {
         Some(TransferOrder { origin, order })
     }
 
-    /// Runs one beam search that keeps `width` states at each depth. With `is_timed`, the transfers must follow real
-    /// time. The result is `Impossible` only if no state was dropped.
+    /// Runs one beam search that keeps `width` states at each depth. With `is_timed`, the transfers must follow real time. The
+    /// result is `Impossible` only if no state was dropped, and `Unknown` if `budget` runs out. `trail`, if given, records what
+    /// is needed to reconstruct the order.
     fn attempt(
         &self,
         is_timed: bool,
@@ -368,8 +372,9 @@ impl<'p> Search<'p> {
             && job.after.iter().all(|&at| state.done[0].has(at))
     }
 
-    /// Appends job `at` to the order, followed by the snapshots that then match. Returns the new state and the number
-    /// of snapshots examined, or `None` if the job cannot come next. A snapshot is a step of its own only while the
+    /// Appends job `at` to the order, followed by the snapshots that then match. Returns the new state and the number of
+    /// snapshots examined. `None` if the job cannot come next: it was not invoked before the position `deadline`, is already
+    /// ordered, lacks a predecessor, or lacks funds that the problem requires. A snapshot is a step of its own only while the
     /// balances are unknown.
     fn after(&self, state: &State, at: usize, deadline: usize) -> Option<(State, usize)> {
         let job = &self.jobs[at];
@@ -397,7 +402,8 @@ impl<'p> Search<'p> {
         Some((next, looked))
     }
 
-    /// Whether a job that real time puts before this one in one of its accounts is not in the order yet.
+    /// Whether ordering `job` next would break real time, because a pending job completed before it began. Two transfers count
+    /// only if they share an account. Always false unless the search respects real time.
     fn overtakes_in_account(&self, state: &State, job: &Job) -> bool {
         let pending = (state.done[0].first_missing()..self.certain).filter(|&at| !state.done[0].has(at));
         let mut earlier = pending.map(|at| &self.jobs[at]).take_while(|other| other.ret < job.call);
@@ -408,8 +414,8 @@ impl<'p> Search<'p> {
         self.respects == Respects::RealTime && earlier.any(precedes)
     }
 
-    /// Whether this job can come next without an overdraft. For the snapshot that first reveals the balances, checks
-    /// the transfers before it. Records the transfer at fault in `unfunded`.
+    /// Whether this job can come next without an overdraft. For the snapshot that first reveals the balances, checks the
+    /// transfers before it. Records the transfer that lacks funds in `unfunded`, unless an order at least as long already did.
     fn has_funds(&self, state: &State, job: &Job) -> bool {
         let unfunded = match (job.transfer, &state.balances, state.least.as_ref().zip(job.balances.as_ref()))
         {
@@ -433,7 +439,7 @@ impl<'p> Search<'p> {
         false
     }
 
-    /// A transfer of an account that is in the order: a withdrawal, if there is one.
+    /// Among the transfers that `state` has ordered, the last withdrawal from `account`, or else the last other transfer on it.
     fn last_transfer_of(&self, account: usize, state: &State) -> Option<Move> {
         let is_done = |&at: &usize| {
             let (set, number) = self.slot(at);
@@ -454,7 +460,7 @@ impl<'p> Search<'p> {
         least.into()
     }
 
-    /// Places the snapshots that show the state's balances and may come next. Returns how many it looked at.
+    /// Appends to the order in `state` the snapshots that show its balances and may come next. Returns how many it examined.
     fn place_snapshots(&self, state: &mut State) -> usize {
         let Some(equal) = state.balances.as_ref().and_then(|balances| self.snapshots.get(balances)) else {
             return 0;
@@ -472,7 +478,8 @@ impl<'p> Search<'p> {
     }
 }
 
-/// Puts each job after the certain jobs of its session that completed before it began.
+/// Sets each job's `after` to the certain jobs of its session that completed before it began, omitting those that follow
+/// transitively. Does not reorder `jobs`.
 fn order_sessions(jobs: &mut [Job]) {
     let mut by_call: Vec<usize> = (0..jobs.len()).collect();
     by_call.index_sort_by_key(|&at| jobs[at].call);

@@ -60,8 +60,8 @@ impl State {
         self.holding(self.position.balances.as_ref().map(|held| gained(held, sides)))
     }
 
-    /// The same state without a read. It applies the transfers that all remaining reads must show, so that they do not pile
-    /// up while reads are left out.
+    /// A copy of the state in which the read at index `read` is skipped. It also applies the open transfers that all remaining
+    /// reads must show, so that they do not pile up while reads are skipped.
     pub(super) fn without(&self, read: usize, problem: &Problem<'_>) -> Self {
         let mut position = Position::clone(&self.position);
         position.reads.retain(|&other| other != read);
@@ -75,7 +75,7 @@ impl State {
         Self { position: Rc::new(position), ..self.clone() }
     }
 
-    /// Of the reads that may come next, the first to complete.
+    /// Of the reads that may come next, the index of the first to complete. `None` if no read is admitted.
     pub(super) fn due(&self, problem: &Problem<'_>) -> Option<usize> {
         self.position.reads.iter().copied().min_by_key(|&read| problem.reads[read].ret)
     }
@@ -84,8 +84,9 @@ impl State {
         transfer.doubt.is_some_and(|bit| self.used[bit / 64] >> (bit % 64) & 1 == 1)
     }
 
-    /// Applies open and recent transfers to reach the balances of `read`, ignoring when that read began. `None` if no
-    /// such set of transfers is found. Adds its steps to `work`.
+    /// A copy of the state with some open and recent transfers applied so that it has the balances of the read at index `read`,
+    /// ignoring when that read began. The read is not ordered. `None` if the state's balances are unknown, or no such transfers
+    /// are found. Adds its steps to `work`.
     pub(super) fn showing(&self, read: usize, problem: &Problem<'_>, work: &mut u64) -> Option<Self> {
         let Position { open, balances, .. } = &*self.position;
         let candidates: Vec<_> = open.iter().chain(&self.recent).map(|&at| &problem.moves[at]).collect();
@@ -101,7 +102,8 @@ impl State {
         Some(next)
     }
 
-    /// An acknowledged transfer that this state lacks, and that completed before this position.
+    /// The first transfer that this state has not applied, although it was acknowledged before the history position `before`.
+    /// Transfers that move no money are ignored.
     pub(super) fn lacks(&self, before: usize, problem: &Problem<'_>) -> Option<Move> {
         let later = problem.moves[self.next_move..].iter().take_while(|next| next.call < before);
         let mut all = self.position.open.iter().map(|&at| &problem.moves[at]).chain(later);

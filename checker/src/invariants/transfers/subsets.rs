@@ -21,13 +21,13 @@ enum Mark {
     Excluded,
 }
 
-/// A read that can come next, and the sorted positions of the candidates to apply before it.
+/// A read that can come next, as its index in the problem, and the sorted indexes of the candidates to apply before it.
 pub(super) struct Step {
     pub(super) read: usize,
     pub(super) applied: Vec<usize>,
 }
 
-/// The enumeration of the steps from one state.
+/// The search that lists, for one state, each read that can come next with the transfers to apply before it.
 #[derive(Default)]
 pub(super) struct Subsets<'p> {
     /// First the acknowledged transfers by invocation, then the recent indeterminate ones, then the late ones by their sides.
@@ -63,11 +63,12 @@ impl<'p> Subsets<'p> {
         Self { candidates, acknowledged, first_late, real_time, marks, ..Self::default() }
     }
 
-    /// Adds to `steps` the sets of transfers that lead from the balances `from` to `to`, those of a read invoked at
-    /// `call`. Each set has at most `optional` late transfers, and the search visits at most `nodes` nodes.
+    /// Adds to `steps` the sets of transfers that lead from the balances `from` to `to`, those of the read with index `read`.
+    /// Each set has all open transfers that completed before the history position `call`, and at most `optional` late ones. The
+    /// search visits at most `nodes` nodes, and sets `is_cut` if a limit kept it from trying a set.
     ///
-    /// `from` is `None` if the initial balances are unknown. Then any set fits, and `optional` limits how many
-    /// transfers are chosen beyond those that the read must show.
+    /// `from` is `None` if the initial balances are unknown. Then any set fits, and `optional` limits how many transfers are
+    /// chosen beyond those that the read must show.
     pub(super) fn reach(
         &mut self,
         (read, call): (usize, usize),
@@ -159,7 +160,8 @@ impl<'p> Subsets<'p> {
         }
     }
 
-    /// Extends the chosen set until the residual is zero, with up to `late` more late transfers.
+    /// Searches for extensions of the chosen set that make every residual zero, with up to `late` more late transfers, and adds
+    /// each to `steps`. Unless `lists_all` is set, only minimal sets stay in `steps`. `depth` is the recursion depth.
     fn solve(&mut self, late: usize, depth: usize) {
         let is_within = |step: &Step| step.applied.iter().all(|&at| self.marks[at] == Mark::Chosen);
         if (!self.lists_all && self.steps.iter().any(is_within)) || !self.enter(depth) {

@@ -16,7 +16,7 @@ const SUSPECTED: (usize, usize) = (1_000, 32);
 /// What can go wrong with one transfer, in the order in which it is tried.
 pub(super) const ASSUMPTIONS: [Cause; 3] = [Cause::LostWrite, Cause::FailedWrite, Cause::RepeatedWrite];
 
-/// A fault of one transfer.
+/// The assumption that one transfer was lost, applied twice, or applied although it failed.
 #[derive(Debug, Clone)]
 pub(super) struct Suspect<'h> {
     /// One of [`ASSUMPTIONS`].
@@ -49,7 +49,8 @@ impl Transfer<'_> {
     }
 }
 
-/// The evidence from which the cause is named, for wrong reads that any one of these suspects would explain.
+/// Summarises which kinds of fault occur among `suspects`, any one of which would explain the wrong reads, as the evidence from
+/// which their cause is named. `persistence` says whether the reads stay wrong.
 pub(super) fn evidence(suspects: &[Suspect<'_>], persistence: Persistence) -> Evidence {
     let assuming = |assumption| suspects.iter().filter(move |suspect| suspect.assumption == assumption);
     let was_read = assuming(Cause::RepeatedWrite).map(|suspect| suspect.was_read).max();
@@ -63,8 +64,9 @@ pub(super) fn evidence(suspects: &[Suspect<'_>], persistence: Persistence) -> Ev
     }
 }
 
-/// The faults that could explain a read at which the search is stuck in these states, grouped by their effect. The likeliest
-/// come first. `attempts` has all transfers by invocation, failed ones too.
+/// The faults that could explain the read at index `read` of the problem, at which the search is stuck in `states`. They are
+/// grouped by their effect, two (account, gain) pairs, with the likeliest first. Only a limited number of transfers is
+/// considered. `attempts` has all transfers by invocation, failed ones too.
 pub(super) fn suspects<'h>(
     problem: &Problem<'h>,
     attempts: &[Transfer<'h>],

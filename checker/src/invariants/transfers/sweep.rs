@@ -44,7 +44,7 @@ pub(super) const STALLED: (u64, u64) = (50_000, 5_000);
 /// matches only if it has exactly those balances.
 const LOOKED_BACK: usize = 20_000;
 
-/// A read at which the search was stuck.
+/// A read at which the search was stuck, as its index in the problem, with its explanation.
 #[derive(Debug, Clone)]
 pub(super) struct Fault<'h> {
     pub(super) read: usize,
@@ -83,7 +83,8 @@ impl Swept<'_> {
 
 #[derive(Debug, Clone, Copy)]
 pub(super) enum End {
-    /// The faults explain all reads. See [`Order::Found`].
+    /// The faults explain all reads. `late` counts the late transfers in the order, and `unseen` the indeterminate ones that it
+    /// never applies.
     Explained { late: usize, unseen: usize },
     /// No single cause explains the reads from this one on.
     Unexplained { read: usize, is_proven: bool },
@@ -188,8 +189,9 @@ impl<'h> Sweep<'_, 'h> {
         self.ends.partition_point(|&end| end < self.ret(read))
     }
 
-    /// Finds the cause of a read that none of the `reached` states gets past. Returns the states from which to resume,
-    /// or as the error how the sweep ends.
+    /// Records a fault for a read that none of the `reached` states gets past, and looks for its cause. `is_proven` says that the
+    /// search tried every order. Returns the states from which to resume, or as the error how the sweep ends. If other initial
+    /// balances explain the read, restarts from those without a fault.
     fn stuck(&mut self, read: usize, is_proven: bool, reached: Vec<State>) -> Result<Vec<State>, End> {
         let states: Vec<_> =
             reached.iter().filter(|state| state.position.reads.contains(&read)).cloned().collect();
@@ -236,7 +238,8 @@ impl<'h> Sweep<'_, 'h> {
         if is_stale { Ok(seeds) } else { self.blame(read, seeds) }
     }
 
-    /// The latest past state that had the balances of this read. `None` if none is found.
+    /// The latest past state that had the balances of this read, or reaches them by applying transfers that were pending in it.
+    /// The state is returned with those transfers applied. `None` if none is found.
     fn once_held(&mut self, read: usize) -> Option<State> {
         let (problem, mut work) = (self.problem, 0);
         let (old, recent) = self.past.split_at(self.past.len().saturating_sub(LOOKED_BACK));
@@ -271,16 +274,17 @@ impl<'h> Sweep<'_, 'h> {
         earlier.all(|other| start.showing(other, problem, &mut 0).is_some()).then_some(start)
     }
 
-    /// The position by which enough reads have followed this one to confirm its cause.
+    /// The history position by which enough reads have followed this one to confirm its cause: the completion of the next read
+    /// after `CONFIRMING` later ones. `usize::MAX` if the history has too few.
     fn horizon(&self, read: usize) -> usize {
         let reads = &self.problem.reads;
         let later = reads.partition_point(|other| other.operation.call < self.ret(read));
         reads.get(later + CONFIRMING).map_or(usize::MAX, |last| last.ret)
     }
 
-    /// Rates how far the search gets from `seeds`; greater is better. If it orders all reads up to `until`, the score
-    /// is `usize::MAX` and the number of late transfers needed. Otherwise it is the completion of the read at which the
-    /// search is stuck.
+    /// Rates how far the search gets from `seeds`; greater is better. If it orders all reads that complete by the position
+    /// `until`, the score is `usize::MAX` and the number of further late transfers needed. Otherwise it is the completion of the
+    /// read at which the search is stuck, and 0.
     fn score(&mut self, seeds: Vec<State>, until: usize) -> (usize, Reverse<usize>) {
         let before = seeds.iter().map(|state| state.applied_late).min().unwrap_or(0);
         match search(self.problem, seeds, Limits { until, stalled: STALLED.1 }, self.budget).0 {
@@ -289,8 +293,9 @@ impl<'h> Sweep<'_, 'h> {
         }
     }
 
-    /// Tries each suspect at each of these faults, and returns the trials with the best first. Stops early if a suspect
-    /// explains all reads up to `until` without a late transfer.
+    /// Scores each suspect, and the end of each ongoing lasting fault, as the explanation of each of `faults` (indexes into
+    /// `self.faults`). Returns these trials with the best first. Stops early if one explains all reads up to the position `until`
+    /// without a late transfer, or if the budget runs out.
     fn try_suspects(&mut self, faults: &[usize], until: usize) -> Vec<Trial<'h>> {
         let mut trials = Vec::new();
         'faults: for &fault in faults {
@@ -357,7 +362,9 @@ impl<'h> Sweep<'_, 'h> {
         }
     }
 
-    /// Accepts a trial's fault as the cause, and returns the states from which to resume.
+    /// Accepts the trial's explanation: turns its fault into a lasting one or, if the trial ends an earlier lasting fault,
+    /// records that end instead. Drops all later faults, whose reads are checked again, and confirms the rest. Returns the states
+    /// from which to resume, with the effect applied.
     fn assume(&mut self, trial: &Trial<'h>) -> Vec<State> {
         self.faults[trial.fault..].iter().for_each(|fault| self.is_left_out[fault.read] = false);
         let fault = &mut self.faults[trial.fault];
@@ -420,7 +427,7 @@ impl<'h> Sweep<'_, 'h> {
         Err(end)
     }
 
-    /// Ends the sweep at a fault that no assumption explains, and drops that fault and all later ones.
+    /// Ends the sweep at `faults[fault]`, which no assumption explains, and drops that fault and all later ones.
     fn unexplained(&mut self, fault: usize) -> End {
         let Fault { read, is_proven, .. } = self.faults[fault];
         self.faults.truncate(fault);

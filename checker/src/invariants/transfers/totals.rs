@@ -49,9 +49,9 @@ pub(super) fn exclude<'h>(
     }
 }
 
-/// Returns `transfers` plus an assumed half transfer that explains the wrong total, or `None` if there is no candidate.
-/// A candidate was in progress when the total went wrong, and has the amount by which the total is off. The one that
-/// leaves the fewest balances outside their bounds is chosen.
+/// Returns `transfers` plus an assumed half transfer that explains the persistent wrong total `lasting`. A candidate was in
+/// progress when the total went wrong, and has the amount by which the total is off. The one that leaves the fewest balances
+/// outside their bounds is chosen. `None` if there is no candidate, or if the total is not always off by the same amount.
 fn with_half<'h>(
     lasting: PersistentError,
     initial: &Balances,
@@ -88,8 +88,9 @@ fn with_half<'h>(
         .min_by_key(|all| Bounds::check(initial, all, reads, |_, _| true).wrong.len())
 }
 
-/// Reports that the reads after a persistent wrong total were not searched, because no half transfer explains it.
-/// `wrong` holds their balances that are outside their bounds, which become a finding if they persist.
+/// Marks the check undecided, because no half transfer explains the persistent wrong total `lasting` and so the later reads were
+/// not searched. `wrong` holds their balances that are outside their bounds. These become one finding if they persist and belong
+/// to at least `Persistence::RESPONSES` reads.
 fn report_unsearched(lasting: PersistentError, wrong: &[OutOfBounds<'_>], findings: &mut Findings) {
     findings.undecided(
         "no one transfer explains the totals, so the balances were checked only against bounds".to_owned(),

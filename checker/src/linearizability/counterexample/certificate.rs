@@ -45,7 +45,9 @@ const NEAREST: usize = 12;
 /// The minimum budget for finding a smaller certificate, in steps.
 const LEAST_EXTRA: u64 = 200_000;
 
-/// Finds a certificate for a violation that was detected at the moment `at`. Also returns the steps used.
+/// Finds a certificate for the violation that `solution`, the result of the failed search of `history`, detected at the moment
+/// `at`. `engine` checks each candidate set, within `limits`. Returns the certificate, which may be reducible if the limits ran
+/// out, and the steps used.
 pub(crate) fn find(
     history: &mut Weakening<'_, '_>,
     at: Moment,
@@ -125,7 +127,8 @@ impl<P: FnMut(&[usize], Limits) -> (Answer, u64)> Search<'_, '_, P> {
         core.irreducible.then_some(core)
     }
 
-    /// The entries that ended nearest to a moment, the nearest first.
+    /// The indexes of the `count` entries that ended nearest to the moment `at`, the nearest first. An indeterminate entry counts
+    /// by its invocation.
     fn nearest(&self, at: Moment, count: usize) -> Vec<usize> {
         let entries = &self.object.entries;
         let distance = |entry: &Entry| {
@@ -161,7 +164,8 @@ impl<P: FnMut(&[usize], Limits) -> (Answer, u64)> Search<'_, '_, P> {
         self.until_refuted(order)
     }
 
-    /// The entries that ended nearest to `at`, interleaved with those of them that saw or wrote one of the `clues`.
+    /// The indexes of the `count` entries that ended nearest to `at`, nearest first, but alternating with those of them that saw
+    /// or wrote one of the values in `clues`. Each appears once.
     fn by_nearness(&self, at: Moment, clues: &[Symbol], count: usize) -> Vec<usize> {
         let entries = &self.object.entries;
         let nearest = self.nearest(at, count);
@@ -182,7 +186,8 @@ impl<P: FnMut(&[usize], Limits) -> (Answer, u64)> Search<'_, '_, P> {
         order
     }
 
-    /// The shortest prefix of `entries`, by end time, that proves the violation.
+    /// The shortest prefix of `entries`, sorted by end time, that proves the violation. It is returned reversed, the last to end
+    /// first.
     fn until_refuted(&mut self, mut entries: Vec<usize>) -> Vec<usize> {
         let end = |&entry: &usize| self.object.entries[entry].ret.unwrap_or(END);
         entries.index_sort_by_key(end);

@@ -178,8 +178,9 @@ pub(crate) struct Classified {
     pub(crate) is_local: bool,
 }
 
-/// Builds the finding for a certificate. It denies one of `all_cures` if there are any, preferably one whose facet is
-/// `sort`. `recorded` is the object before any exclusion. `lags` is true if stale reads explain the whole object.
+/// Builds the finding for a certificate, with the observations to exclude from the rest of the check. It denies one of
+/// `all_cures` if there are any, preferably one whose facet is `sort`. `recorded` is the register's history before any exclusion,
+/// and `history` the one in which the certificate was found. `lags` is true if stale reads explain the register's whole history.
 pub(crate) fn finding(
     recorded: &Object<'_>,
     history: &Weakening<'_, '_>,
@@ -261,7 +262,8 @@ impl Classifier<'_, '_> {
         &self.object.entries[at]
     }
 
-    /// Whether the operation's weakened form is the same with and without this observation.
+    /// Whether excluding this observation can affect only proofs of which its operation is a member. True for a read's result, an
+    /// old image, and the acknowledgement of the only write of a non-null value.
     fn is_local(&self, denied: Denied) -> bool {
         let is_unique = |at: usize| {
             let new = self.entry(at).action.wrote();
@@ -321,8 +323,9 @@ impl Classifier<'_, '_> {
             .unwrap_or(Shape::Other)
     }
 
-    /// The anomaly's name, and the shape to report. If `shape` blames another operation than the denied one, the result
-    /// is the generic name for the denied observation, with `Shape::Other`.
+    /// The anomaly's name, and the shape to report. If `shape` blames another operation than the denied one, the result is the
+    /// generic name for the denied observation, with `Shape::Other`. A denied read that only reveals a write's fault keeps the
+    /// shape.
     fn name(&self, shape: Shape, denied: Denied) -> (&'static str, Shape) {
         let was_refused = self.object.ops[denied.op].outcome() == Outcome::Fail;
         let is_about_it = match &shape {
@@ -343,7 +346,7 @@ impl Classifier<'_, '_> {
         (self.plain_name(denied), Shape::Other)
     }
 
-    /// The generic name for a wrong observation of this facet.
+    /// The generic anomaly name for a wrong observation of this facet, such as `stale-read` for a read's result.
     fn plain_name(&self, denied: Denied) -> &'static str {
         let was_refused = self.object.ops[denied.op].outcome() == Outcome::Fail;
         match denied.facet {
@@ -421,7 +424,8 @@ impl Classifier<'_, '_> {
         writers.next().filter(|_| value != ABSENT && writers.next().is_none())
     }
 
-    /// The values that this one depends on: itself, then the value that its only writer required, and so on.
+    /// The values that this one depends on: itself, then the value that its only writer required if that is a CAS, and so on.
+    /// Stops at a repeated value, or after `cycle::LONGEST_CHAIN` values.
     fn chain(&self, value: Symbol) -> Vec<Symbol> {
         let mut chain = vec![value];
         let mut passed = HashSet::from([value]);
@@ -456,13 +460,14 @@ impl Classifier<'_, '_> {
         self.only_writer(value).is_some_and(|writer| self.object.operation(writer).may_have_been_resent())
     }
 
-    /// The value that the register definitely held right after an operation.
+    /// The value that the register definitely held right after the entry `at`: what it wrote if it was acknowledged, or else what
+    /// it saw. `None` if neither is known.
     fn in_force_after(&self, at: usize) -> Option<Symbol> {
         self.entry(at).ret.and_then(|_| self.entry(at).action.wrote()).or(self.entry(at).saw())
     }
 
-    /// The context of a certificate: the writers of the values that its members saw, failed writes of them, and the
-    /// operations that the explanation cites.
+    /// The history indexes of the operations that a finding shows beside its certificate: the writers of the values that the
+    /// members saw, failed writes of those values, and the operations that the explanation cites.
     fn helpful(&self, shape: &Shape) -> Vec<u64> {
         let mut helpful = shape.witnesses();
         if let Some(Reappearance { past: Supersession::Written { last }, .. }) = shape.back() {

@@ -1,4 +1,4 @@
-//! Records what a register's responses show about a missed write, so that lag can be told from a loss.
+//! Records what a register's responses show about a missed write, so that lag can be distinguished from a loss.
 //!
 //! This is part of naming a register's linearizability violation. A *shape* is the pattern that the minimal counterexample
 //! shows. In a *reversion*, an old value reappeared and persisted. An *entry* is an operation that constrains the order.
@@ -14,8 +14,8 @@ use crate::specification::register::{ABSENT, Symbol};
 const SUCCESSORS: usize = 16;
 
 impl Classifier<'_, '_> {
-    /// How the missed write was absent from the responses. `None` if the shape is neither a pure stale read nor a
-    /// reversion.
+    /// Describes the write that the responses missed, and for how long: temporarily for a stale read, or to the end for a
+    /// reversion. `None` for any other shape, if another cause fits the stale read too, or if no read missed the write.
     pub(super) fn absence(&self, shape: &Shape) -> Option<Absence> {
         match shape {
             Shape::Stale(stale) if stale.also.is_empty() => self.temporary_absence(&stale.back),
@@ -49,7 +49,8 @@ impl Classifier<'_, '_> {
         Some(Absence { lag_ns: longest_lag_ns(self.recorded), ..absence })
     }
 
-    /// The first operation to complete that shows the old value to be gone.
+    /// For an old value that was seen again after a newer one (`back`), the first entry to complete that shows the old value to
+    /// be gone: a write over it, or else the entry that showed the newer value.
     fn first_overwrite(&self, back: &Reappearance) -> &Entry {
         let newer = self.entry(back.newer);
         let overwrites = self.overwrites(back).map(|at| self.entry(at));
@@ -57,8 +58,8 @@ impl Classifier<'_, '_> {
     }
 }
 
-/// The longest time for which a read missed a write that was not lost: a later read returns that write or a later one.
-/// Only values with a single writer count. `None` if no read lagged in this way.
+/// The longest time, in nanoseconds, for which a read missed a write that was not lost: a later read returns that write or a
+/// later one. Only reads of the initial absence or of a value with a single writer count. `None` if no read lagged in this way.
 fn longest_lag_ns(object: &Object<'_>) -> Option<u64> {
     let writes: Vec<&Entry> = object.entries.iter().filter(|entry| entry.action.wrote().is_some()).collect();
     let mut writers: FxHashMap<Symbol, Vec<&Entry>> = FxHashMap::default();

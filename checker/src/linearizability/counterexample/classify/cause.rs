@@ -13,7 +13,9 @@ use crate::specification::register::ABSENT;
 use crate::verdict::Facet;
 
 impl Classifier<'_, '_> {
-    /// The operation (not entry) at fault, if several responses can show the same fault.
+    /// The operation (not entry) at fault, by which findings about the same fault are grouped: the failed or future write whose
+    /// value was seen, the lost one of competing writes, or the write that a response missed. `None` for a shape without such a
+    /// write.
     pub(super) fn cause(&self, shape: &Shape, denied: Denied) -> Option<usize> {
         let write = |back: &Reappearance| {
             let newer = self.entry(back.newer);
@@ -32,7 +34,7 @@ impl Classifier<'_, '_> {
         }
     }
 
-    /// The causes that fit besides the one that gives the name.
+    /// The anomaly names of the causes that fit this shape. May include the name that the finding itself gets.
     pub(super) fn also_fits(&self, shape: &Shape, denied: Denied) -> Vec<&'static str> {
         // Without an old image, nothing shows that the condition was evaluated on the value that it required.
         let is_blind = |at: usize| matches!(self.entry(at).action, Action::Cas { replaced: None, .. });
@@ -52,8 +54,8 @@ impl Classifier<'_, '_> {
         causes
     }
 
-    /// Chooses which of the competing writes was lost: the first whose value was never replaced, or else the first that
-    /// is not the denied one.
+    /// Chooses which of the competing writes, which all replaced the same value, was lost: the first whose value later writes
+    /// never replaced, or else the first that is not the denied one. If the latter is a delete, it is always chosen.
     fn abandoned(&self, rivals: &CompetingWrites, denied: Denied) -> Option<&Entry> {
         let mut heirs = rivals.heirs.iter().map(|&at| self.entry(at));
         let believed = heirs.clone().find(|heir| heir.op != denied.op);
@@ -65,7 +67,7 @@ impl Classifier<'_, '_> {
         heirs.find(|heir| self.is_dead_end(heir)).or(believed)
     }
 
-    /// Whether later writes replaced other values, but none replaced this write's.
+    /// Whether no write replaced this write's value, although a later write shows which value it replaced.
     fn is_dead_end(&self, write: &Entry) -> bool {
         let mut writes = self.object.entries.iter().filter(|entry| entry.action.wrote().is_some());
         let was_replaced = writes.clone().any(|other| other.saw() == write.action.wrote());

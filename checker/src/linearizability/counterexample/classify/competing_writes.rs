@@ -55,7 +55,8 @@ impl Classifier<'_, '_> {
         })
     }
 
-    /// The heirs of each value: members of the certificate, and conditional writes that their observations depend on.
+    /// The heirs of each value, each with a moment by which it had replaced that value: the members, and the conditional writes
+    /// that their observations depend on.
     fn heirs(&self) -> Successors {
         let mut heirs = Successors::new();
         for &member in self.members {
@@ -78,7 +79,8 @@ impl Classifier<'_, '_> {
         heirs
     }
 
-    /// The first two heirs of a value that only `writer` stored. `None` if there are fewer than two.
+    /// The competing writes for a value that only `writer` stored: its first two `heirs`, in order of invocation. `None` if there
+    /// are fewer than two.
     fn of_one_spell(
         &self,
         value: Symbol,
@@ -100,8 +102,8 @@ impl Classifier<'_, '_> {
         })
     }
 
-    /// Matches the heirs of a value that may have been stored several times with its lifetimes. `None` if each heir can
-    /// have a lifetime of its own, or if there are too many heirs.
+    /// Matches the heirs of a value that may have been stored several times with its lifetimes, and returns a set of heirs that
+    /// has too few lifetimes. `None` if each heir can have a lifetime of its own, or if there are more than `MOST` heirs.
     fn of_several_spells(&self, value: Symbol, heirs: &BTreeMap<usize, Moment>) -> Option<CompetingWrites> {
         if heirs.len() < 2 {
             return None;
@@ -160,7 +162,8 @@ impl Classifier<'_, '_> {
         Some(open)
     }
 
-    /// The conditional write on `value` that led to the value which `writer` replaced.
+    /// The conditional write that replaced `value` and from which, through a chain of conditional writes, comes the value that
+    /// `writer` replaced. `None` if there is no such chain.
     fn heir_below(&self, value: Symbol, writer: usize) -> Option<usize> {
         let found = self.below(writer)?;
         self.chain(found).into_iter().filter_map(|found| self.only_writer(found)).find(|&at| {
@@ -184,7 +187,8 @@ impl Classifier<'_, '_> {
     }
 }
 
-/// A set of n + 1 heirs and their n lifetimes; none if every heir can be matched.
+/// Matches each heir in `open` with one of the lifetimes that it can have ended. If that fails, returns n + 1 heirs and the
+/// indexes of the only n lifetimes that they can have ended. `None` if every heir can be matched.
 fn left_over(open: &Open) -> Option<(BTreeSet<usize>, BTreeSet<usize>)> {
     let mut taken: BTreeMap<usize, usize> = BTreeMap::new();
     for &heir in open.keys() {

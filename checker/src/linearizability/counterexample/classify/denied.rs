@@ -27,7 +27,8 @@ pub(crate) struct Denied {
     pub(crate) facet: Facet,
 }
 
-/// The facet through which an operation observed the register most directly; none if it did not.
+/// The facet through which an operation observed the register most directly: a read's result, else an old image, else a
+/// condition's outcome. `None` for an indeterminate operation, and for a plain write without an old image.
 fn sight(entry: &Entry) -> Option<Facet> {
     entry.ret?;
     match entry.action {
@@ -56,7 +57,8 @@ impl Classifier<'_, '_> {
         last.map_or(named, |(entry, facet)| Denied { op: entry.op, facet })
     }
 
-    /// The observation that the shape blames.
+    /// The observation that the shape blames or, if it blames none, that of the member which ended last among those that observed
+    /// anything. Panics if no member observed anything.
     pub(super) fn named(&self, shape: &Shape) -> Denied {
         let of = |at: usize, facet| Some(Denied { op: self.entry(at).op, facet });
         let seen_by = |at: usize| of(at, sight(self.entry(at))?);

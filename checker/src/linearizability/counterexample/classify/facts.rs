@@ -27,7 +27,7 @@ impl Classifier<'_, '_> {
         self.object.operation(at).into()
     }
 
-    /// The operation at an index into the object's operations.
+    /// The citation, for use in facts, of the operation at this index into `Object::ops`. The index is not that of an entry.
     fn op_at(&self, place: usize) -> Op {
         (&self.object.ops[place]).into()
     }
@@ -36,7 +36,7 @@ impl Classifier<'_, '_> {
         self.object.values[value.into().unwrap_or(ABSENT) as usize].clone()
     }
 
-    /// The value that an entry's condition required.
+    /// The value that the condition of the entry `at` required. Null if it has no condition.
     fn required(&self, at: usize) -> Value {
         match self.entry(at).action {
             Action::Cas { old, .. } | Action::Refused { old, .. } => self.value(old),

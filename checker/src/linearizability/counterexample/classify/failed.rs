@@ -11,9 +11,9 @@ use crate::linearizability::register::object::{Action, Entry};
 use crate::specification::register::{ABSENT, Symbol};
 
 impl Classifier<'_, '_> {
-    /// Finds a failed write (operation, not entry) of the old value that would explain why the entry `first` saw that
-    /// value again, had the write been applied before it completed. A write whose condition was rejected does not
-    /// count, since a lost write explains the rejection too.
+    /// Finds the last failed write (operation, not entry) of the old value that would explain why the entry `first` saw that
+    /// value again, had the write been applied before it completed. A write that was never sent does not count. Nor does one
+    /// whose condition was rejected, since a lost write explains the rejection too.
     pub(super) fn failed_rewrite(&self, back: &Reappearance, first: usize) -> Option<usize> {
         let first = self.entry(first);
         let is_newer = |&at: &usize| {
@@ -32,8 +32,9 @@ impl Classifier<'_, '_> {
         self.object.failed.iter().rfind(fits).map(|failed| failed.op)
     }
 
-    /// Whether a failed write (operation, not entry) of `value` can be treated as applied without causing another
-    /// violation.
+    /// Whether the failed write `failed` (operation, not entry) of `value` can be treated as applied. False if its condition
+    /// required a value that was never written. If only reads saw `value` and nothing else wrote it, also false if the condition
+    /// cannot have held, or if a later response shows that the value was rolled back.
     pub(super) fn may_be_applied(&self, failed: usize, value: Symbol) -> bool {
         let Some(failed) = self.object.failed.iter().find(|entry| entry.op == failed) else { return false };
         let required = failed.action.saw();
