@@ -67,9 +67,9 @@ impl Begun {
     pub fn new(model: &str, initial: &Value, events: &[Event]) -> Result<Self, InitialError> {
         let (mut objects, mut of_objects) = (Objects::default(), Vec::<Vec<&Event>>::new());
         for event in events.iter().filter(|event| event.process != Process::Nemesis) {
-            let place = objects.number(event.key.as_ref()).index();
-            of_objects.resize_with(of_objects.len().max(place + 1), Vec::new);
-            of_objects[place].push(event);
+            let key_index = objects.number(event.key.as_ref()).index();
+            of_objects.resize_with(of_objects.len().max(key_index + 1), Vec::new);
+            of_objects[key_index].push(event);
         }
         let mut calls = Vec::new();
         for (&key, of_key) in objects.into_keys().iter().zip(of_objects) {
@@ -244,8 +244,8 @@ mod tests {
         let check = &checks_for("register", "linearizable").unwrap()[0];
         let mut found = check.check(&begun.events, &Budget::default()).anomalies;
         begun.restore(&mut found);
-        let told = &found[0].explanation;
-        assert!(told.contains("(events 2 to 3)") && told.contains("(initial state)"), "{told}");
+        let text = &found[0].explanation;
+        assert!(text.contains("(events 2 to 3)") && text.contains("(initial state)"), "{text}");
     }
 
     #[test]

@@ -160,9 +160,9 @@ impl<'b> Reader<'b> {
 
     fn number(&mut self) -> Option<u64> {
         let mut number = 0;
-        for place in 0..10 {
+        for index in 0..10 {
             let byte = self.byte()?;
-            number |= u64::from(byte & 0x7f) << (7 * place);
+            number |= u64::from(byte & 0x7f) << (7 * index);
             if byte < 0x80 {
                 return Some(number);
             }

@@ -130,11 +130,11 @@ struct Slots {
 impl Slots {
     fn of(&mut self, process: u64) -> &mut Slot {
         match usize::try_from(process) {
-            Ok(place) if place < self.most => {
-                if place >= self.near.len() {
-                    self.near.resize_with(place + 1, || Slot::Idle);
+            Ok(index) if index < self.most => {
+                if index >= self.near.len() {
+                    self.near.resize_with(index + 1, || Slot::Idle);
                 }
-                &mut self.near[place]
+                &mut self.near[index]
             }
             _ => self.far.entry(process).or_insert(Slot::Idle),
         }

@@ -436,7 +436,7 @@ impl Audit<'_, '_> {
             let [first, last] = ends.map(Op::Index);
             let ops = vec![wrong_since.min(ends[0]), ends[0], ends[1]];
             ((name, ends[0]), ops, BankFacts::FinalTotal { first, last, observed, expected })
-        } else if let Some(torn) = torn.map(|place| transfers[place].operation.index) {
+        } else if let Some(torn) = torn.map(|position| transfers[position].operation.index) {
             let facts = BankFacts::TornTransfer { read, transfer: Op::Index(torn), observed, expected };
             ((anomaly::TORN_READ, torn), vec![index, torn], facts)
         } else {

@@ -83,9 +83,9 @@ mod tests {
             let timestamp = Timestamp::from(value.clone());
             assert_eq!(serde_json::to_value(&timestamp).unwrap(), value);
             assert_eq!(Names::default().timestamp(value.clone()), timestamp);
-            let told = value.as_array().and_then(|parts| Some((parts[0].as_i64()?, parts[1].as_str()?)));
+            let pair = value.as_array().and_then(|parts| Some((parts[0].as_i64()?, parts[1].as_str()?)));
             let parts = timestamp.parts().map(|(ns, node)| (ns, node.as_str()));
-            assert_eq!(parts, told.filter(|_| value.as_array().map(Vec::len) == Some(2)));
+            assert_eq!(parts, pair.filter(|_| value.as_array().map(Vec::len) == Some(2)));
         }
         assert_eq!(Timestamp::new(70, "n1"), Timestamp::from(json!([70, "n1"])));
     }

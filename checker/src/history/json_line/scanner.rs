@@ -288,11 +288,11 @@ mod tests {
 
     /// Compares the two ways on a line, and tells whether the scanner took it.
     fn agrees(line: &[u8]) -> bool {
-        let told = |event: Result<Event, serde_json::Error>| {
+        let comparable = |event: Result<Event, serde_json::Error>| {
             event.map(|event| (serde_json::to_string(&event).unwrap(), event)).map_err(|e| e.to_string())
         };
-        let general = told(Names::default().general(numbers::exact(line).as_deref().unwrap_or(line)));
-        assert_eq!(told(Names::default().event(line)), general, "{}", String::from_utf8_lossy(line));
+        let general = comparable(Names::default().general(numbers::exact(line).as_deref().unwrap_or(line)));
+        assert_eq!(comparable(Names::default().event(line)), general, "{}", String::from_utf8_lossy(line));
         str::from_utf8(line).is_ok_and(|line| event(line, &mut Names::default()).is_some())
     }
 

@@ -25,10 +25,10 @@ impl TransferIndex {
     /// Indexes transfers, which must be sorted by invocation.
     pub(super) fn of(transfers: &[Transfer<'_>]) -> Self {
         let mut by_amount: HashMap<i128, Vec<Entry>> = HashMap::new();
-        for (place, transfer) in transfers.iter().enumerate() {
+        for (index, transfer) in transfers.iter().enumerate() {
             let same = by_amount.entry(transfer.amount).or_default();
             let latest = same.last().map_or(0, |entry| entry.latest_end);
-            same.push(Entry { place, latest_end: latest.max(transfer.ended().unwrap_or(usize::MAX)) });
+            same.push(Entry { place: index, latest_end: latest.max(transfer.ended().unwrap_or(usize::MAX)) });
         }
         Self { by_amount }
     }

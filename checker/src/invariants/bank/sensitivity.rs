@@ -123,13 +123,13 @@ impl<'b, 'h> Subject<'b, 'h> {
     /// A stratified random sample of the sites for one kind of fault. It has at most `plan.injections` sites, and at most this
     /// kind's equal part of `plan.operations`.
     fn picked(&self, kind: FaultKind, plan: &SensitivityPlan<'_>) -> Sampled<Fault> {
-        let places = self.places(kind) as u64;
+        let sites = self.places(kind) as u64;
         let affordable = (plan.operations / FaultKind::ALL.len() as u64).max(1);
         let mut rng = Rng::new(plan.seed, kind as u64);
-        let wanted = rng.one_of_each_stratum(places, plan.injections.min(affordable));
-        let fault = |place: u64| Some(Fault { kind, place: usize::try_from(place).ok()? });
+        let wanted = rng.one_of_each_stratum(sites, plan.injections.min(affordable));
+        let fault = |site: u64| Some(Fault { kind, place: usize::try_from(site).ok()? });
         let picked = wanted.filter_map(fault).collect();
-        Sampled { name: kind.name().to_owned(), places, picked }
+        Sampled { name: kind.name().to_owned(), places: sites, picked }
     }
 }
 

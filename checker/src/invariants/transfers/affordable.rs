@@ -60,7 +60,7 @@ impl Search<'_> {
     /// required, and list 1 optional. Required transfers come first, and each list is sorted by completion.
     fn candidates(&self) -> Vec<(usize, usize)> {
         let mut deadline = usize::MAX;
-        let mut places = Vec::new();
+        let mut candidates = Vec::new();
         for (list, pending) in self.pending.iter().enumerate() {
             for (at, transfer) in pending.iter().enumerate() {
                 if transfer.call > deadline {
@@ -70,12 +70,12 @@ impl Search<'_> {
                     deadline = deadline.min(transfer.ret);
                 }
                 if transfer.has_funds(&self.held) {
-                    places.push((list, at));
+                    candidates.push((list, at));
                 }
             }
         }
 
-        places.sort_by_key(|&(list, at)| (list, self.pending[list][at].ret));
-        places
+        candidates.sort_by_key(|&(list, at)| (list, self.pending[list][at].ret));
+        candidates
     }
 }

@@ -178,38 +178,38 @@ impl Reach {
 
 /// Returns the reads that lag in this order of the transfers.
 ///
-/// A *place* in the order is the number of transfers before it. Each read gets the earliest place that has its balances
-/// and that real time allows. A read lags if it has no such place, but its balances occur at an earlier one.
+/// Index `n` of the order is the state after its first `n` transfers. Each read gets the earliest index that has its balances
+/// and that real time allows. A read lags if it has no such index, but its balances occur at an earlier one.
 fn place_reads(problem: &Problem<'_>, transfer_order: TransferOrder) -> Vec<LaggingRead> {
     let TransferOrder { origin, order } = transfer_order;
-    let places = places_by_balances(origin, &order);
+    let indexes = places_by_balances(origin, &order);
     let mut latest_calls: Vec<usize> = order.iter().map(|transfer| transfer.call).collect();
     for at in 1..latest_calls.len() {
         latest_calls[at] = latest_calls[at].max(latest_calls[at - 1]);
     }
 
-    // Pairs of a completion and a place: a read that begins after that completion cannot be placed earlier.
+    // Pairs of a completion and an index: a read that begins after that completion cannot get an earlier index.
     let acknowledged = order.iter().zip(1..).filter(|(transfer, _)| transfer.doubt.is_none());
     let mut floors: BTreeSet<(usize, usize)> =
-        acknowledged.map(|(transfer, place)| (transfer.ret, place)).collect();
+        acknowledged.map(|(transfer, index)| (transfer.ret, index)).collect();
     let mut floor = 0;
     let mut lagging = Vec::new();
 
     for (at, read) in problem.reads.iter().enumerate() {
         let call = read.operation.call;
-        while let Some(&(_, place)) = floors.first().filter(|(ret, _)| *ret < call) {
-            floor = floor.max(place);
+        while let Some(&(_, index)) = floors.first().filter(|(ret, _)| *ret < call) {
+            floor = floor.max(index);
             floors.pop_first();
         }
 
         let ceiling = latest_calls.partition_point(|&latest| latest < read.ret);
-        let equal = &places[&read.balances];
-        let (old, new) = equal.split_at(equal.partition_point(|&place| place < floor));
-        if let Some(&place) = new.first().filter(|&&place| place <= ceiling) {
-            floors.insert((read.ret, place));
-        } else if let Some(&place) = old.last() {
+        let equal = &indexes[&read.balances];
+        let (old, new) = equal.split_at(equal.partition_point(|&index| index < floor));
+        if let Some(&index) = new.first().filter(|&&index| index <= ceiling) {
+            floors.insert((read.ret, index));
+        } else if let Some(&index) = old.last() {
             let missed =
-                order[place..floor].iter().find(|transfer| transfer.is_due(call) && transfer.sides[0].1 != 0);
+                order[index..floor].iter().find(|transfer| transfer.is_due(call) && transfer.sides[0].1 != 0);
             lagging.push(LaggingRead { read: at, missed: missed.copied() });
         }
     }
@@ -217,11 +217,11 @@ fn place_reads(problem: &Problem<'_>, transfer_order: TransferOrder) -> Vec<Lagg
 }
 
 fn places_by_balances(mut balances: BalanceVector, order: &[Move]) -> FxHashMap<BalanceVector, Vec<usize>> {
-    let mut places = FxHashMap::default();
-    places.insert(balances.clone(), vec![0]);
-    for (transfer, place) in order.iter().zip(1..) {
+    let mut indexes = FxHashMap::default();
+    indexes.insert(balances.clone(), vec![0]);
+    for (transfer, index) in order.iter().zip(1..) {
         balances = gained(&balances, transfer.sides);
-        places.entry(balances.clone()).or_default().push(place);
+        indexes.entry(balances.clone()).or_default().push(index);
     }
-    places
+    indexes
 }

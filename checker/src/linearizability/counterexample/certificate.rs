@@ -136,13 +136,13 @@ impl<P: FnMut(&[usize], Limits) -> (Answer, u64)> Search<'_, '_, P> {
             end.since(at).max(at.since(end))
         };
         let mut nearest: Vec<(u32, usize)> =
-            entries.iter().enumerate().map(|(place, entry)| (distance(entry), place)).collect();
+            entries.iter().enumerate().map(|(index, entry)| (distance(entry), index)).collect();
         if nearest.len() > count {
             nearest.select_nth_unstable(count);
             nearest.truncate(count);
         }
         nearest.sort_unstable();
-        nearest.into_iter().map(|(_, place)| place).collect()
+        nearest.into_iter().map(|(_, index)| index).collect()
     }
 
     /// Selects entries near `at`, or on the values in `clues`, that prove the violation with all others weakened. Returns

@@ -28,8 +28,8 @@ impl Classifier<'_, '_> {
     }
 
     /// The citation, for use in facts, of the operation at this index into `Object::ops`. The index is not that of an entry.
-    fn op_at(&self, place: usize) -> Op {
-        (&self.object.ops[place]).into()
+    fn op_at(&self, index: usize) -> Op {
+        (&self.object.ops[index]).into()
     }
 
     fn value(&self, value: impl Into<Option<Symbol>>) -> Value {
@@ -82,7 +82,7 @@ impl Classifier<'_, '_> {
             Shape::HeldOnOld { back, .. } => RegisterFacts::AppliedOnOldValue { missed: self.missed(back) },
             Shape::Stale(ref stale) => RegisterFacts::StaleValue {
                 missed: self.missed(stale.back),
-                seen_later: stale.later.map(|place| self.op_at(place)),
+                seen_later: stale.later.map(|index| self.op_at(index)),
                 overwritten: stale.overwritten.map(|at| self.op(at)),
             },
             Shape::Reversion(ref undone) => RegisterFacts::RolledBack {
@@ -90,7 +90,7 @@ impl Classifier<'_, '_> {
                 again: self.op_at(undone.again),
                 seen_before: undone.before.filter(|_| undone.back.new != ABSENT).map(|at| self.op(at)),
                 writes: undone.writes.len() as u64,
-                failed: undone.failed.map(|place| self.op_at(place)),
+                failed: undone.failed.map(|index| self.op_at(index)),
             },
             Shape::Other => {
                 RegisterFacts::NoOrder { op: self.op_at(denied.op), response: response(denied.facet) }
