@@ -116,7 +116,7 @@ struct Notes {
     first_full_restart_ns: Option<u64>,
     /// Bugs in growler itself that the run ran into.
     internal: Vec<String>,
-    /// The phase in which the user interrupted.
+    /// The name of the phase in which the user interrupted the run.
     interrupted: Option<String>,
     /// The violation that the online monitor of `--fail-fast` found.
     alarm: Option<Alarm>,
@@ -127,11 +127,11 @@ struct Notes {
     /// What the nemesis did.
     plan: Option<Plan>,
     scenarios: ScenarioReport,
-    /// When the workers sent only writes, in nanoseconds.
+    /// The intervals in which the workers sent only writes, in nanoseconds since the start of the run.
     long_lags: Vec<std::ops::Range<u64>>,
 }
 
-/// Checks that the faults of a spec can be planned. Returns [`faults::plan`] for a main phase that begins at time zero.
+/// Plans the faults of a spec for a main phase that begins at time zero. Returns a usage error if they cannot be planned.
 pub(crate) fn check(spec: &TestSpec) -> Result<Plan, CommandError> {
     // Faults that do not fit the run's length are a usage error, which is reported before anything starts.
     faults::plan(spec, 0).usage()
@@ -150,7 +150,8 @@ pub(crate) fn prepare_process() {
     let _ = rustls::crypto::ring::default_provider().install_default();
 }
 
-/// Checks the spec and the machine, and enters the namespaces that the faults need. No thread may have started.
+/// Checks that the faults can be planned and that the machine has enough file descriptors and memory. With a cluster file, it
+/// then enters the Linux namespaces that the faults need, so no thread may have started.
 pub(crate) fn prepare(spec: &TestSpec) -> Result<(), CommandError> {
     let plan = check(spec)?;
     descriptors::check(spec, &plan).environment()?;
@@ -193,7 +194,8 @@ pub(crate) fn run_test(spec: TestSpec) -> Result<Finished, CommandError> {
 }
 
 impl Run {
-    /// Creates the run's directory and history file, and starts its clock.
+    /// Creates the run's directory and history file, starts its clock, and announces the run in the status file and the progress
+    /// output.
     fn begin(
         spec: TestSpec,
         connector: Option<Arc<Connector>>,
@@ -257,14 +259,14 @@ impl Run {
         Some(end::Exchanges { log: Arc::clone(&self.exchanges.log), secrets })
     }
 
-    /// Writes `test.json` as it is now.
+    /// Writes `self.test` to `test.json`. A failure is noted as an environment error.
     fn write_test(&mut self) {
         if let Err(e) = self.folder.write_json(&self.folder.test_json(), &self.test) {
             self.notes.environment.push(e.to_string());
         }
     }
 
-    /// Shows that a phase begins, and returns its start time for `end_phase`.
+    /// Prints that a phase begins, and returns the current time for `end_phase`, in nanoseconds since the start of the run.
     fn begin_phase(&self, phase: PhaseKind, detail: &str) -> u64 {
         self.progress.phase(phase.name(), detail);
         self.clock.now_ns()

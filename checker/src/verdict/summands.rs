@@ -19,11 +19,11 @@ pub struct Summands {
     pub(crate) no_evidence: Option<(Evidence, String)>,
     /// The best evidence that any key has.
     pub(crate) evidence: Option<Evidence>,
-    /// The values behind percentiles, by their path in the stats.
+    /// The values behind percentiles, by their path in the report's `stats`.
     pub(crate) distributions: BTreeMap<Vec<String>, (Points, Histogram)>,
 }
 
-/// What one key must have for a check to decide anything. A later variant implies the earlier ones.
+/// What at least one key's history must contain for a check to decide anything. A later variant implies the earlier ones.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Evidence {
     /// A response that the check could examine.
@@ -60,8 +60,8 @@ impl Summands {
         text
     }
 
-    /// Records the distribution of `values` and of `zeros` further values of 0, for the stat at `path`. Returns its
-    /// exact percentiles; the histogram that is kept for merging is rounded.
+    /// Records the distribution of `values` and of `zeros` further values of 0, for the entry at `path` in the report's
+    /// `stats`. Returns its exact percentiles as a JSON object; the histogram that is kept for merging is rounded.
     pub(crate) fn distribution(
         &mut self,
         path: &[&str],
@@ -82,8 +82,9 @@ impl Summands {
 /// Which percentiles of a distribution a stat reports, and how they are computed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Points {
-    /// As Jepsen takes them: the value at ⌊n · point⌋ of the sorted ones. Null if there are no values.
+    /// The count, p0, p50, p95, p99 and p100, as in Jepsen: index ⌊n · quantile⌋ of the sorted values. Null without values.
     Jepsen,
+    /// p50, p90, p99, p99.9 and the maximum, by the nearest-rank method. All are 0 without values.
     NearestRank,
 }
 

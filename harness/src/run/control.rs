@@ -51,7 +51,7 @@ impl Control {
         })
     }
 
-    /// Where the load sends its events, if there is an online monitor.
+    /// The queue through which the load passes history events to the online monitor. `None` without a monitor.
     pub(crate) fn feed(&self) -> Option<Arc<EventFeed>> {
         self.watcher.as_ref().map(Watcher::feed)
     }
@@ -64,7 +64,7 @@ impl Control {
         self.workers.send_replace(mode);
     }
 
-    /// Becomes true when the nemesis must heal its faults and stop.
+    /// Returns a receiver whose value becomes true when the nemesis must heal its faults and stop.
     pub(crate) fn faults_end(&self) -> watch::Receiver<bool> {
         self.nemesis.subscribe()
     }

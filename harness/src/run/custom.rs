@@ -42,7 +42,8 @@ struct Proposer {
 }
 
 impl Custom {
-    /// Starts both programs, and builds the workload from the functions that they list. It blocks. `nodes` are `(name, URL)`.
+    /// Starts the model and the client process for proposals, and builds the workload from the functions that they list. It
+    /// blocks, and requests a first argument for each function. `nodes` are `(name, URL)`.
     pub(super) fn start(
         spec: &TestSpec,
         nodes: &[(String, String)],
@@ -68,7 +69,7 @@ impl Custom {
         Ok((Arc::clone(&custom), CustomModel { description, writes, reads, model: custom }))
     }
 
-    /// Ends the proposals. Returns why they failed, if they did.
+    /// Stops the client process that proposes arguments. If it failed earlier, returns a message that says why.
     pub(super) fn finish(&self) -> Option<String> {
         let failure = std::mem::replace(&mut self.proposer.lock().process, Ok(None)).err();
         failure.map(|why| format!("{why}; the load went on with earlier arguments"))
@@ -133,7 +134,8 @@ fn greet(
 
 type Functions = &'static [&'static str];
 
-/// Splits the client's functions into reads and writes. Duplicates are kept, so a function listed twice is drawn twice as often.
+/// Splits the client's functions, except those of the protocol, into `(reads, writes)`. Duplicates are kept, so a function
+/// listed twice is drawn twice as often. Fails if `propose` is missing, a name is empty or reserved, or there is no write.
 fn functions(
     mut offered: Vec<String>,
     read_only: &BTreeSet<String>,

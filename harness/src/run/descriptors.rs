@@ -21,10 +21,10 @@ use nix::sys::resource::{Resource, getrlimit, setrlimit};
 use super::load::burst;
 use crate::spec::{TestSpec, needs};
 
-/// What growler always needs: standard streams, the runtime, signals, the history, the scratch directory's lock, and a
-/// file that is being written.
+/// The descriptors that growler always needs: standard streams, the runtime, signals, the history, the scratch directory's
+/// lock, and a file that is being written.
 const OF_A_PROCESS: u64 = 32;
-/// The kinds of request that a probe makes, at most ([`growler_workloads::probe::Service`]).
+/// The largest number of kinds of request that a probe makes ([`growler_workloads::probe::Service`]).
 const SERVICES: u64 = 3;
 /// The connections of a node to one peer: it keeps two, and dials a new one before the old one has ended.
 const PER_PEER: u64 = 4;
@@ -38,7 +38,7 @@ const PER_CLIENT_PROCESS: u64 = 6;
 /// process).
 const PER_SAMPLED: u64 = 6;
 
-/// Raises the soft limit as far as the system allows.
+/// Raises the soft limit on open files as far as the system allows. A failure is only logged.
 pub(crate) fn raise() {
     if let Ok((soft, hard)) = getrlimit(Resource::RLIMIT_NOFILE)
         && let most = crate::platform::most_open_files(hard)
@@ -49,7 +49,7 @@ pub(crate) fn raise() {
     }
 }
 
-/// Rejects a run that may exceed the limit.
+/// Rejects a run that may exceed the soft limit on open files. The error suggests a limit, and a concurrency if one fits.
 pub(crate) fn check(spec: &TestSpec, plan: &Plan) -> anyhow::Result<()> {
     let (limit, _) = getrlimit(Resource::RLIMIT_NOFILE)?;
     let load = Load::of(spec, plan);
@@ -77,8 +77,11 @@ pub(crate) fn check(spec: &TestSpec, plan: &Plan) -> anyhow::Result<()> {
 struct Load {
     clients: u64,
     nodes: u64,
+    /// Whether the system under test is growler's own store.
     bundled: bool,
+    /// Whether connections to the nodes pass through growler's proxies.
     proxied: bool,
+    /// Whether the run uses an external client.
     external: bool,
     /// Whether external clients connect through the proxies of request faults.
     intercepted: bool,
@@ -169,7 +172,8 @@ impl Load {
         besides_clients(nodes as usize - 1) + clients * (1 + given_up) + probes + self.burst() + self.extra
     }
 
-    /// The burst clients of each node. The cap on them is applied again here, because `check` also tries lower concurrencies.
+    /// The number of burst clients of each node, capped at twice `clients`. The cap is applied again here, because `check` also
+    /// tries lower concurrencies.
     fn burst(self) -> u64 {
         self.burst.min(2 * self.clients)
     }
@@ -179,7 +183,7 @@ fn total(parts: &[(String, u64)]) -> u64 {
     parts.iter().map(|(_, count)| count).sum()
 }
 
-/// The longest planned fault that keeps connections half-open: one end does not learn that the other has closed.
+/// The duration of the longest planned fault that keeps connections half-open, or zero if there is none.
 fn longest_hold(plan: &Plan) -> Duration {
     let holds = plan.faults.iter().filter(|fault| Property::HoldsConnections.holds_for(&fault.fault));
     Duration::from_nanos(holds.map(|f| f.planned[1].saturating_sub(f.planned[0])).max().unwrap_or_default())

@@ -84,12 +84,12 @@ pub(crate) trait Driver: Criteria {
         self.executor(node)
     }
 
-    /// Whether the executors report sessions. Known after the set-up.
+    /// Whether the executors report the session with the system in which each operation ran. Known after the set-up.
     fn has_sessions(&self) -> bool {
         false
     }
 
-    /// Sends one request of the kind `service` to `node`, without a retry. It is not recorded in the history.
+    /// Sends one request of the kind `service` for `key` to `node`, without a retry. It is not recorded in the history.
     async fn probe(&self, node: usize, key: &str, service: Service) -> Result<(), RequestError>;
 
     /// Like `probe`, but reaches the node itself even if it is a follower or is behind the cluster's shared endpoint.
@@ -114,10 +114,10 @@ pub(crate) trait Driver: Criteria {
         cluster
     }
 
-    /// Keeps the set-up and the tear-down away from the nodes with these indexes, which are not members.
+    /// Keeps the requests of the set-up and the tear-down away from the nodes with these indexes, which are not cluster members.
     fn avoid(&self, _absent: &[usize]) {}
 
-    /// The indexes of the nodes that a watch leaves out, because they keep failing without a fault.
+    /// The indexes of the nodes that `growler watch` sends no load to, because they keep failing without a fault.
     fn avoided(&self) -> Vec<usize> {
         Vec::new()
     }

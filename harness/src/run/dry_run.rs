@@ -31,10 +31,10 @@ pub(crate) use need::{Need, sampled_share};
 /// DynamoDB's price for a million write request units on demand, in dollars (us-east-1, as of November 2024).
 const WRITES: f64 = 0.625;
 
-/// The same for read request units.
+/// DynamoDB's price for a million read request units on demand, in dollars (us-east-1, as of November 2024).
 const READS: f64 = 0.125;
 
-/// What this run would do, in a few lines.
+/// The text of `--dry-run`: the run's load, target, tables, cost and faults. Fails if the faults cannot be planned.
 pub(crate) fn outlook(spec: &TestSpec) -> Result<String, CommandError> {
     super::check(spec)?;
     let plan = super::faults::described(spec, 0).usage()?;
@@ -131,7 +131,8 @@ pub(crate) fn outlook_of_all(specs: &[TestSpec], at_a_time: u32) -> Vec<String> 
     lines
 }
 
-/// Estimates what a watch with this spec for each window spends in an hour. `None` unless growler's own client tests an endpoint.
+/// A line that estimates the requests, capacity units and cost per hour of a watch whose windows have this spec. `caps` are the
+/// hourly limits on requests, write units and read units. `None` unless growler's own client tests an endpoint.
 pub(crate) fn hourly_outlook(window: &TestSpec, caps: [Option<u64>; 3]) -> Option<String> {
     if window.client.is_some() || !matches!(window.target, Target::Endpoints(_)) {
         return None;
@@ -145,7 +146,7 @@ pub(crate) fn hourly_outlook(window: &TestSpec, caps: [Option<u64>; 3]) -> Optio
     ))
 }
 
-/// The tables that a run uses on an endpoint.
+/// A line that describes the tables that a run uses on an endpoint.
 fn tables(spec: &TestSpec, endpoints: &Endpoints) -> String {
     use TableKind::{
         Expiring, Generated, Global, Indexed, Neighbours, Plain, Restored, Streamed, StrongGlobal,
@@ -183,7 +184,7 @@ fn tables(spec: &TestSpec, endpoints: &Endpoints) -> String {
     }
 }
 
-/// What these runs would cost on AWS, and the permissions that they need there.
+/// Lines that give these runs' estimated requests, capacity units and cost on AWS, and the permissions and IAM policy they need.
 pub(crate) fn on_aws(specs: &[TestSpec], endpoints: &Endpoints) -> Vec<String> {
     let mut total = Spending::default();
     let mut limits = Vec::new();
@@ -235,7 +236,8 @@ fn describe_limits(limits: &[Limit]) -> String {
     parts.join("; ")
 }
 
-/// The IAM policy that a watch with such windows needs on AWS.
+/// The lines of the IAM policy that a watch needs on AWS if its windows have this spec. Empty unless growler's own client tests
+/// an endpoint.
 pub(crate) fn watch_permissions(window: &TestSpec) -> Vec<String> {
     let Some(endpoints) = window.target.endpoints().filter(|_| window.client.is_none()) else {
         return Vec::new();
@@ -252,7 +254,8 @@ fn price(Spending { writes, failed, reads, .. }: Spending) -> String {
     if dollars < 0.01 { "less than a cent".to_owned() } else { format!("${dollars:.2}") }
 }
 
-/// The planned faults: a line for each kind, or with `--verbose` for each fault.
+/// Lines that describe the planned faults: one for each kind, or with `--verbose` for each fault. If the schedule is not known
+/// before the run, they give an estimate instead.
 fn faults(spec: &TestSpec) -> Result<Vec<String>, CommandError> {
     let plan = super::faults::described(spec, nanoseconds(spec.load.warm_up)).usage()?;
     if let Some(lines) = super::faults::estimate(spec, &plan) {

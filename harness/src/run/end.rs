@@ -30,7 +30,7 @@ use crate::interrupt::Interrupt;
 use crate::judge::{Checked, Checks, Loaded, Pace, baseline, sensitivity};
 use crate::spec::TestSpec;
 
-/// What the default workload leaves out of DynamoDB's API.
+/// The text of a note on the parts of DynamoDB's API that the default workload does not test.
 const BEYOND_REGISTERS: &str =
     "conditions, transactions, queries, indexes and streams; `growler audit` tests them";
 
@@ -42,7 +42,7 @@ pub(crate) struct Finished {
     pub(crate) folder: PathBuf,
 }
 
-/// Makes the workload's checks of a consistency model.
+/// Creates the workload's checks for the consistency model with the given name.
 pub(super) type CheckFactory = Box<dyn Fn(&str) -> Vec<Box<dyn Check>> + Send + Sync>;
 
 /// The requests and responses of a run, and the secrets to remove from them.
@@ -51,7 +51,7 @@ pub(super) struct Exchanges {
     pub(super) secrets: Vec<String>,
 }
 
-/// The inputs of the checks that are not in the run's record. The child that checks a window of a watch builds its own.
+/// The inputs of the checks that are not in the run's record. The child process that checks a window of a watch builds its own.
 pub(super) struct Context {
     pub(super) spec: TestSpec,
     pub(super) interrupt: Interrupt,
@@ -111,7 +111,8 @@ pub(super) async fn finish(context: Context, folder: RunFolder, record: Record) 
 }
 
 impl Ending {
-    /// Stores an unfinished step in the run's record, so that it also affects the verdict of a later `growler check`.
+    /// Records that a step did not finish: the verdict that follows, and the reason. They are stored with the run, so that they
+    /// also affect the verdict of a later `growler check`.
     fn store(&mut self, (verdict, why): Gap) {
         if verdict == Verdict::Internal {
             self.run.end.internal.push(why);
@@ -183,7 +184,7 @@ impl Ending {
         spans_restart || has_stayed_down
     }
 
-    /// Describes a bug in growler if the checks do not confirm the alarm of `--fail-fast`.
+    /// An error message that reports a bug in growler, if `--fail-fast` raised an alarm and the checks do not confirm it.
     fn false_alarm(&self, evaluation: &Evaluation) -> Option<String> {
         let events = match self.loaded.long() {
             // A long history may have too many findings to list them for every key, so any finding confirms the alarm.
@@ -194,12 +195,14 @@ impl Ending {
         fail_fast::contradiction(self.load.alarm.as_ref()?, &evaluation.checks(), events)
     }
 
-    /// Why the model command gave no result. It is not stored with the run's end: a corrected model can check the run again.
+    /// If `--model-command` failed, returns an `environment` verdict and the reason. That is not stored with the run, since a
+    /// corrected model can check the run again.
     fn model_failure(&self) -> Option<Gap> {
         Some((Verdict::Environment, self.context.custom.as_ref()?.model.failure()?))
     }
 
-    /// Measures the run's figures and objectives.
+    /// Measures the run's performance and compares it with the `--slo` objectives. The result, or the reason why there is none,
+    /// goes into `checked`.
     async fn assess(&self, checked: &mut Checked) {
         let loaded = self.loaded;
         let objectives = self.context.spec.options.slo.clone();
@@ -217,7 +220,8 @@ impl Ending {
         }
     }
 
-    /// Carries out `--baseline-update`. If that fails, so does the run.
+    /// With `--baseline-update`, writes this run's results to the baseline file, unless a step did not finish. A failure is
+    /// recorded as an `environment` error of the run.
     fn update_baseline(&mut self, checked: &Checked) {
         let gate = self.run.test.baseline.clone().filter(|gate| gate.update && checked.unfinished.is_empty());
         let Some((mut gate, path)) = gate.zip(self.context.spec.options.known.baseline.as_ref()) else {
@@ -319,8 +323,8 @@ impl Ending {
         }
     }
 
-    /// Writes the results, the exchanges and the report. If a write fails, a violation is still reported, but a pass
-    /// becomes `environment`.
+    /// Decides the verdict, writes the results, `exchanges.json` (requests and responses) and the report, and returns the
+    /// results. If the results or the report cannot be written, a violation is still reported, but a pass becomes `environment`.
     async fn write_down(&mut self, mut checked: Checked) -> Results {
         self.context.progress.phase("report", "");
         let loaded = self.loaded;

@@ -30,7 +30,8 @@ use self::periodic_check::Found;
 use crate::judge::LINEARIZABLE;
 use crate::spec::TestSpec;
 
-/// The models whose alarms have the general name [`OF_REGISTERS`], because the final reads may still change the specific one.
+/// The models whose linearizability alarms have the general name [`OF_REGISTERS`], because the final reads may still change the
+/// anomaly's specific name.
 const REGISTERS: [&str; 2] = ["register", "cas-register"];
 const OF_REGISTERS: &str = "nonlinearizable";
 /// The most events that may be queued for the monitor. They take some tens of megabytes.
@@ -60,7 +61,8 @@ impl Watching {
         }
     }
 
-    /// Checks the events until a violation is certain, or there are no more.
+    /// Checks the incoming events until a violation is certain, and returns its alarm. `None` if the events end, or the monitor
+    /// is stopped, before that.
     fn alarm(self, events: &Receiver<Event>, shared: &Shared) -> Option<Alarm> {
         let Found { finding, index, time } = periodic_check::until_violation(self.history, events, shared)?;
         let is_unnamed = self.is_of_registers && finding.check == LINEARIZABLE;
@@ -94,7 +96,7 @@ pub(crate) struct Alarm {
     /// The anomaly's name so far. `None` if a register is not linearizable, since the final reads may change that name.
     kind: Option<String>,
     key: Option<Key>,
-    /// The last event that was checked.
+    /// The index of the last event that was checked.
     index: u64,
     /// The time of that event, in nanoseconds since the run began.
     time: u64,
@@ -112,7 +114,7 @@ impl Alarm {
         format!("by event {} at {seconds:.3} s {}", self.index, self.reason())
     }
 
-    /// Why the run stops.
+    /// A clause that says why the run stops: on which key a violation was certain, and its name if that is known.
     pub(crate) fn reason(&self) -> String {
         let name = self.kind.as_ref().map(|kind| format!(" (so far `{kind}`)")).unwrap_or_default();
         format!("a first violation on {}{name} was certain", self.key())
@@ -206,7 +208,7 @@ impl Watcher {
         AlarmSignal(Some(self.alarm.clone()))
     }
 
-    /// Ends the monitoring. The check of the whole history takes over.
+    /// Closes the event queue and signals the monitor's thread to stop, without waiting for it.
     pub(crate) fn stop(&self) {
         self.feed.close();
         self.shared.stop.store(true, Ordering::Relaxed);
@@ -241,7 +243,7 @@ impl Watcher {
     }
 }
 
-/// Resolves at the alarm, or never if the run is not monitored. Cheap to clone.
+/// A handle by which a task waits for the alarm, or reads it. It is never raised if the run is not monitored. Cheap to clone.
 #[derive(Debug, Clone)]
 pub(crate) struct AlarmSignal(Option<watch::Receiver<Option<Alarm>>>);
 

@@ -30,14 +30,15 @@ const SHORTEST_STEP: Duration = Duration::from_millis(1_500);
 /// make that plan many times.
 const PREVIEW_WINDOWS: u32 = 500;
 
-/// A dry run lists the faults of a run that is at most this many times as long: some hours by default.
+/// A dry run lists a run's faults only if its main phase is at most this many times `PREVIEW_WINDOWS` minimum fault windows
+/// long: some hours by default.
 const LISTED_SCALE_MAX: f64 = 40.0;
 
 /// The least memory that a planned fault takes.
 const BYTES_PER_FAULT: f64 = 1000.0;
 
-/// The plan as far as it is known before the system is up: without a sequence of membership changes. For a long run,
-/// it is the plan of one that is shorter by the factor [`scale`].
+/// The fault plan as far as it is known before the system is up: without a sequence of membership changes. The main phase
+/// begins at `main_start_ns`. For a long run, it is the plan of a run whose main phase is shorter by the factor [`scale`].
 pub(crate) fn plan(spec: &TestSpec, main_start_ns: u64) -> anyhow::Result<Plan> {
     let Some(main) = preview(spec) else { return plan_for(spec, None, main_start_ns) };
     let mut shorter = spec.clone();
@@ -45,14 +46,16 @@ pub(crate) fn plan(spec: &TestSpec, main_start_ns: u64) -> anyhow::Result<Plan> 
     plan_for(&shorter, None, main_start_ns)
 }
 
-/// The main phase that [`plan`] covers, if that is shorter than the run's.
+/// The length of the main phase that [`plan`] covers, if that is shorter than the run's. `None` also if the run has no faults,
+/// or its plan is given and not drawn.
 fn preview(spec: &TestSpec) -> Option<Duration> {
     let main = spec.faults.window.max(Duration::from_millis(1)).saturating_mul(PREVIEW_WINDOWS);
     let is_drawn = spec.faults.plan.is_none() && !spec.faults.kinds.is_empty();
     (is_drawn && main < spec.load.time.saturating_sub(spec.load.warm_up)).then_some(main)
 }
 
-/// How many times as many faults the run has as [`plan`].
+/// The ratio of the run's main phase to the one that [`plan`] covers, and so about that of their numbers of faults. It is 1 if
+/// that plan covers the whole run.
 pub(crate) fn scale(spec: &TestSpec) -> f64 {
     preview(spec).map_or(1.0, |main| spec.load.time.saturating_sub(spec.load.warm_up).div_duration_f64(main))
 }
@@ -70,7 +73,7 @@ pub(crate) fn check_memory(spec: &TestSpec, plan: &Plan) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// The plan that a dry run describes: the run's own, unless it is too long to list.
+/// The plan that a dry run describes: that of the whole run, or that of a shorter run if the whole one is too long to list.
 pub(crate) fn described(spec: &TestSpec, main_start_ns: u64) -> anyhow::Result<Plan> {
     if scale(spec) <= LISTED_SCALE_MAX {
         plan_for(spec, None, main_start_ns)
@@ -79,7 +82,8 @@ pub(crate) fn described(spec: &TestSpec, main_start_ns: u64) -> anyhow::Result<P
     }
 }
 
-/// A dry run's lines on the faults, if the [`described`] plan is that of a shorter run.
+/// If the run has too many faults to list, returns a dry run's lines on them: their number, extrapolated from `plan`, the
+/// [`described`] plan of a shorter run, and a warning if the whole plan would not fit in memory.
 pub(crate) fn estimate(spec: &TestSpec, plan: &Plan) -> Option<Vec<String>> {
     if scale(spec) <= LISTED_SCALE_MAX {
         return None;
@@ -90,7 +94,8 @@ pub(crate) fn estimate(spec: &TestSpec, plan: &Plan) -> Option<Vec<String>> {
     Some([line].into_iter().chain(warning).collect())
 }
 
-/// The fault plan of a run whose main phase begins at `main_start_ns`.
+/// The whole fault plan of a run whose main phase begins at `main_start_ns`: the spec's given plan, shifted to that start if
+/// its original start is known, or else one drawn from the seed or recipe. Membership changes are planned only with `cluster`.
 pub(crate) fn plan_for(
     spec: &TestSpec,
     cluster: Option<&dyn Cluster>,
@@ -135,7 +140,8 @@ impl ClusterFit {
         }
     }
 
-    /// Draws a target for a custom fault whose commands name a node, and drops what agents cannot inject.
+    /// Draws a target for a custom fault that has none and whose commands name a node. If growler's agents inject the faults,
+    /// removes the parts of `fault` that they cannot inject. Does nothing without a cluster file.
     fn apply(&mut self, fault: &mut PlannedFault) {
         let Some(file) = self.target.cluster() else { return };
 
@@ -150,7 +156,7 @@ impl ClusterFit {
     }
 }
 
-/// A plan from the run's seed or recipe.
+/// Draws a plan from the run's recipe, or else at random from its seed. With `cluster`, it also plans membership changes.
 fn draw(spec: &TestSpec, cluster: Option<&dyn Cluster>, main_start_ns: u64) -> anyhow::Result<Plan> {
     let spares = cluster.map(Cluster::spares).unwrap_or_default();
     let mut request = spec.plan_request(&spares, Duration::from_nanos(main_start_ns));
@@ -163,7 +169,7 @@ fn draw(spec: &TestSpec, cluster: Option<&dyn Cluster>, main_start_ns: u64) -> a
     }
     Ok(match (spec.faults.recipe, &spec.target) {
         (Some(recipe), _) => recipe.plan(&request)?,
-        // Their windows are long, so a run has few episodes.
+        // A cluster file's fault windows are long, so a run has few faults.
         (None, Target::Cluster(_)) => Plan::random(&request)?.with_leader_pauses(&request),
         (None, _) => Plan::random(&request)?,
     })

@@ -23,7 +23,7 @@ use tokio::sync::watch;
 use self::record::Record;
 use crate::clock::{RunClock, nanoseconds};
 
-/// The load leaves a failing endpoint after this time, even if `--outage-after` is longer.
+/// The load avoids an endpoint that has failed for this long, even if `--outage-after` is longer.
 const AVOID_AFTER: Duration = Duration::from_secs(3);
 
 /// A kind of request.
@@ -67,7 +67,7 @@ pub(crate) struct Outage {
 }
 
 impl Outage {
-    /// Its entry in a window's `test.json`.
+    /// The outage's entry in a window's `test.json`. `until` is its end if `is_over`, and otherwise the end of the window.
     fn record(&self, clock: RunClock, until: Instant, is_over: bool) -> RecordedOutage {
         let length = until.saturating_duration_since(self.began);
         let (seconds, so_far) = (length.as_secs_f64(), if is_over { "" } else { " so far" });
@@ -88,7 +88,8 @@ impl Outage {
 pub(crate) trait Listener: Send + Sync {
     fn window_begins(&self, number: u64, folder: &std::path::Path);
     fn completed(&self, function: &str, outcome: EventType, latency: Duration);
-    /// Reports a violation of which the online monitor is certain. `kind` is the anomaly's name.
+    /// Reports a violation that was found during a window's load, and that no later event can explain. `kind` is the
+    /// anomaly's name.
     fn violation(&self, kind: &str, explanation: String);
     fn outage_begins(&self, outage: &Outage);
     /// Reports the end of an outage. `is_narrowed` means that an outage of the whole system continues as outages of single
@@ -146,7 +147,8 @@ impl Health {
         self.served_at(Instant::now(), node % self.urls.len(), access);
     }
 
-    /// Records the failure of a request that was sent at `sent`.
+    /// Records the failure of a request that was sent at `sent`. That may make the load avoid the endpoint, and begin an outage.
+    /// While faults are injected, it is ignored unless the endpoint was already failing persistently.
     pub(crate) fn failed(&self, node: usize, access: Access, sent: Instant, error: &str) {
         self.failed_at(Instant::now(), node % self.urls.len(), access, sent, error);
     }
@@ -250,7 +252,8 @@ impl Health {
         Outage { scope, endpoint: is_one.then(|| url.clone()), is_total, began, explanation, symptom }
     }
 
-    /// Ends the outage of `scope` if no endpoint's reads or writes belong to it any more.
+    /// Ends and reports the outage of `scope` if no endpoint's reads or writes belong to it any more. `is_narrowed` means that
+    /// it continues as outages of single endpoints.
     fn leave(&self, state: &mut State, now: Instant, scope: Scope, is_narrowed: bool) {
         if state.records.iter().flatten().all(|record| record.outage != Some(scope))
             && let Some(outage) = state.outages.remove(&scope)
@@ -269,7 +272,8 @@ impl Health {
         self.avoided.send_if_modified(|avoided| std::mem::replace(avoided, unfit) != *avoided);
     }
 
-    /// The endpoints that keep failing while others do not. Only probes go to them.
+    /// The indexes of the endpoints that keep failing while others do not. Only probes go to them. Always empty unless
+    /// `may_avoid` is set.
     pub(crate) fn avoided(&self) -> Vec<usize> {
         self.avoided.borrow().clone()
     }
@@ -300,7 +304,7 @@ impl Health {
         self.state.lock().records[node % self.urls.len()][access as usize].is_troubled()
     }
 
-    /// Whether the latest reads have failed at each endpoint in use.
+    /// Whether the last few reads have all failed, at every endpoint that the load does not avoid.
     pub(crate) fn are_reads_silent(&self) -> bool {
         let (avoided, state, now) = (self.avoided(), self.state.lock(), Instant::now());
         let mut used = state.records.iter().enumerate().filter(|(node, _)| !avoided.contains(node));
@@ -318,12 +322,12 @@ impl Health {
         self.state.lock().records.iter().any(|records| records.iter().all(is_idle))
     }
 
-    /// Whether some failures may yet turn out to be an outage.
+    /// Whether some endpoint has more than a stray failure, but has not yet failed long enough to be avoided or in an outage.
     pub(crate) fn is_undecided(&self) -> bool {
         self.state.lock().records.iter().flatten().any(|record| record.is_suspect() && !record.is_unfit)
     }
 
-    /// Whether writes keep failing at an endpoint that is in use.
+    /// Whether writes keep failing at some endpoint that the load does not avoid.
     pub(crate) fn are_writes_failing(&self) -> bool {
         let (avoided, state) = (self.avoided(), self.state.lock());
         let mut used = state.records.iter().enumerate().filter(|(node, _)| !avoided.contains(node));

@@ -82,7 +82,7 @@ struct Source {
     outages: Outages,
     /// Releases the worker that waits for its rival in a race.
     first_racer: Option<tokio::sync::oneshot::Sender<()>>,
-    /// When the workers sent only writes, in nanoseconds. A period that goes on ends at the maximum.
+    /// The periods in which the workers sent only writes, in nanoseconds. One that has not ended yet ends at `u64::MAX`.
     long_lags: Vec<std::ops::Range<u64>>,
     minimums: Minimums,
     /// None if stale final reads are not repeated.
@@ -93,7 +93,7 @@ struct Source {
     dropped_cases: usize,
 }
 
-/// What all workers share.
+/// A run's load: the generator, the recorder and the other state that all its workers share.
 pub struct Load {
     source: Mutex<Source>,
     recorder: Recorder,
@@ -173,7 +173,7 @@ impl Load {
         Self { feed, ..self }
     }
 
-    /// Also logs requests and responses.
+    /// Makes the load also record its raw requests and responses in `exchanges`.
     #[must_use]
     pub(crate) fn logging_to(self, exchanges: ExchangeRecorder) -> Self {
         Self { exchanges: Some(exchanges), ..self }
@@ -186,17 +186,18 @@ impl Load {
         Self { session_step, ..self }
     }
 
-    /// Keeps each operation in the region of its node. `regions` has one for each node.
+    /// Sets each node's region, by node index. An operation that is moved away from a faulty node then stays in its region.
     pub(crate) fn confine(&self, regions: Vec<String>) {
         self.source.lock().outages.regions = regions;
     }
 
-    /// Sends nothing more to the nodes with these indexes.
+    /// Redirects later operations from the nodes with these indexes to the other nodes. It replaces the set of an earlier call.
     pub(crate) fn avoid(&self, lost: &[usize]) {
         self.source.lock().rerouting = Rerouting::around(lost, self.nodes.len());
     }
 
-    /// Switches to the final reads, which ignore `--rate`. If the generator still has test cases to run, the rate stays.
+    /// Tells the generator to finish, which switches it to the final reads. They ignore `--rate`, unless the generator still has
+    /// test cases to run: the rate then stays, and the overdue arrivals are dropped.
     pub fn begin_final_reads(&self) {
         let mut source = self.source.lock();
         source.is_ending = true;
@@ -239,7 +240,8 @@ impl Load {
         self.source.lock().outages.end(fault)
     }
 
-    /// Runs one worker, until the generator is done or the mode is `Stop`.
+    /// Runs the worker with the number `client`, which sends through `executor`, until the generator is done or the mode is
+    /// `Stop`.
     pub async fn work(&self, client: u64, executor: impl Executor) {
         exchange::capturing(self.send_operations(client, executor)).await;
     }
@@ -345,7 +347,8 @@ impl Load {
         completion
     }
 
-    /// Delivers a duplicate of a request. No client sees its response, so it is indeterminate.
+    /// Sends a duplicate of `op`, and records it as an operation of its own. No client would see its response, so it is recorded
+    /// as indeterminate.
     async fn repeat(&self, op: &Invocation, client: u64, processes: &mut Processes, executor: &dyn Executor) {
         let node = op.node.and_then(|node| self.destinations.get(node).cloned());
         let copy = self.record(&mut self.source.lock(), invoked(op, processes.take(), client, node));
@@ -362,8 +365,8 @@ impl Load {
         self.end(vec![copy], unheard, executor.session(), processes);
     }
 
-    /// Takes the next operation from the generator, and records the invocations of its request. In an open loop, `intended` is
-    /// when the operation was due, in nanoseconds.
+    /// Takes the next operation from the generator, chooses its node (by default `home`), and records the invocations of its
+    /// request. In an open loop, `intended` is when the operation was due, in nanoseconds.
     fn begin(
         &self,
         client: u64,
@@ -382,7 +385,8 @@ impl Load {
         }
     }
 
-    /// Like [`Load::begin`], for the operation of a burst or a witness that `choose` returns. It is sent to `node`.
+    /// Records the invocations of the burst's or witness's operation that `choose` returns, addressed to `node`, and uses up an
+    /// arrival. `None` if `choose` returns none, the final reads have begun, or the mode is not `Go`.
     fn begin_aimed(
         &self,
         client: u64,
@@ -403,7 +407,8 @@ impl Load {
         Some(self.invoke(&mut source, op, &context, processes, None))
     }
 
-    /// Records the invocations of one request, and schedules those that take effect later.
+    /// Records the invocations of one request: those of `op` and of the operations sent with it. One that has a delay (`after`)
+    /// is scheduled to be recorded later, and is not returned. `intended` is when the request was due, in nanoseconds.
     fn invoke(
         &self,
         source: &mut Source,
@@ -426,7 +431,8 @@ impl Load {
         (op, begun)
     }
 
-    /// Records the completions of one request. `session` is the session that served it, if the client reports sessions.
+    /// Records the completions of one request, whose invocations are `begun`, and logs its raw exchanges.
+    /// `session` is the session that served it, if the client reports sessions.
     fn end(
         &self,
         begun: Vec<Event>,
@@ -482,7 +488,7 @@ enum NextRequest {
 enum Arrival {
     /// Closed loop: at once.
     Now,
-    /// Open loop: it was due at this time.
+    /// Open loop: it was due at this time, in nanoseconds since the run began.
     At(u64),
     /// The load was held or stopped before it was due.
     ModeChanged,

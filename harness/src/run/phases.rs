@@ -40,7 +40,7 @@ const LOOK_EVERY: Duration = Duration::from_millis(100);
 /// How long final reads may take beyond the recovery deadline.
 const READING: Duration = Duration::from_secs(60);
 
-/// The backups and restores that the final reads may wait for, each up to `--table-wait`.
+/// The number of backups and restores that the final reads may wait for, each up to `--table-wait`.
 const FINAL_RESTORES: u32 = 3;
 
 /// The started system and its workload, which all phases use.
@@ -89,7 +89,9 @@ impl Run {
         flow
     }
 
-    /// Lets the load run under faults. Also returns the nemesis, which may still be healing them.
+    /// Starts the nemesis and the maintenance commands, and lets the load run until the main phase ends, or not at all if `flow`
+    /// is already `Break`. Then pauses the workers, or stops them after a `Break`, and tells the nemesis to heal. Returns the
+    /// new flow, and the nemesis's task, which may still be healing.
     async fn main_phase(
         &mut self,
         scene: &Scene<'_>,
@@ -126,7 +128,8 @@ impl Run {
         (flow, nemesis)
     }
 
-    /// Waits for the last heals and their probes.
+    /// Runs the recovery phase: waits for the last heals, the probes after them, and a settled placement. Returns `flow`, or
+    /// `Break` if a heal failed and the final reads are not strongly consistent.
     async fn recover(
         &mut self,
         scene: &Scene<'_>,
@@ -160,7 +163,8 @@ impl Run {
         flow
     }
 
-    /// Makes the final reads, unless the run was cut short or the system cannot serve them.
+    /// Stops the online monitor. Then makes the final reads, unless the run was cut short, or probes show that the system cannot
+    /// serve them. `load_end` is when the main phase ended.
     async fn final_reads(
         &mut self,
         scene: &Scene<'_>,
@@ -181,7 +185,7 @@ impl Run {
         }
     }
 
-    /// Ends all tasks, and notes what they observed.
+    /// Stops the workers and waits for them, ends the other tasks, and adds what they observed to the run's notes.
     async fn stop_load(&mut self, mut tasks: Tasks) {
         tasks.control.tell_workers(Mode::Stop);
         self.join(&mut tasks.workers).await;
@@ -233,7 +237,8 @@ impl Run {
         self.end_phase(PhaseKind::FinalReads, began);
     }
 
-    /// The time limit of the final reads, including `catch_up` for lagging streams, indexes or regions.
+    /// The time limit of the final reads, including `catch_up` for lagging streams, indexes or regions. While reads succeed, it
+    /// extends by the run's duration so far. If `alarmed` (by `--fail-fast`), it is only `--recovery` plus the time to settle.
     fn final_reads_limit(&self, catch_up: Duration, alarmed: bool) -> FinalLimit {
         // The violation is already found, so only stale reads are waited for.
         if alarmed {
@@ -310,7 +315,7 @@ impl Run {
         true
     }
 
-    /// Reports once that a cap has ended the load.
+    /// Prints that a cap has ended the load, and records the early stop. Later calls do nothing.
     fn note_cap(&mut self, cap: CapReached) {
         if self.notes.cap.is_none() {
             self.progress.say(&format!("{cap}: the load ends here"));
@@ -327,7 +332,8 @@ impl Run {
         self.test.pacing = Some(pacing);
     }
 
-    /// Records the placement once it has settled, if a fault may have changed it.
+    /// If the run has faults that change the placement, waits until it has settled or its deadline passes, and records it. Also
+    /// warns of unfinished membership changes.
     async fn await_placement(&mut self, scene: &Scene<'_>) {
         use growler_nemesis::Standing::{Joining, Leaving};
         let (cluster, roster) = (scene.system.cluster(), &scene.probes.roster);
@@ -342,7 +348,8 @@ impl Run {
         };
     }
 
-    /// Keeps the final reads away from corrupted nodes that do not serve, and says so.
+    /// Keeps the final reads away from non-members, from endpoints that a watch avoids, and from corrupted nodes that do not
+    /// serve. Adds a warning for each of the corrupted ones.
     async fn avoid_lost_nodes(&mut self, load: &Load, probes: &Probes) {
         let lost = probes.lost_nodes().await;
         let absent = super::load::members::absent(&probes.roster, &probes.nodes);
@@ -356,7 +363,7 @@ impl Run {
         self.notes.warnings.extend(lost.iter().map(note));
     }
 
-    /// Waits until the workers have made their final reads, or `limit` has passed.
+    /// Waits until the workers have made their final reads, the user interrupts, or `limit` has passed, which adds a warning.
     async fn await_final_reads(&mut self, load: &Load, workers: &mut JoinSet<()>, limit: FinalLimit) {
         tokio::select! {
             () = drain(workers) => (),
@@ -367,7 +374,8 @@ impl Run {
         }
     }
 
-    /// Reports a long wait for a stream or index.
+    /// Adds a note if the final reads, begun at `began_ns`, took at least `NOTABLE_WAIT`. `lagging` names what they waited for,
+    /// such as a stream or an index. Without it, there is no note.
     fn note_catch_up(&mut self, lagging: Option<&str>, began_ns: u64) {
         let waited = Duration::from_nanos(self.clock.now_ns() - began_ns);
         if let Some(what) = lagging.filter(|_| waited >= NOTABLE_WAIT) {

@@ -17,7 +17,8 @@ use crate::clock::nanoseconds;
 const SETTLES_WITHIN: Duration = Duration::from_secs(30);
 const POLL_EVERY: Duration = Duration::from_millis(250);
 
-/// Polls the placement, and returns the first one that passes the check, or else the one at the deadline.
+/// Polls the placement, and returns the first one that passes the check, or else the one at the deadline: the longer of
+/// `recovery` and `SETTLES_WITHIN`. If the cluster reports no placement, returns only its members and zones, at once.
 pub(crate) async fn settled(cluster: &dyn Cluster, roster: &Roster, recovery: Duration) -> FinalPlacement {
     let mut record = FinalPlacement::default();
     record.members = roster.with(&[Standing::Joining, Standing::Member, Standing::Leaving]);

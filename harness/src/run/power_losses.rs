@@ -9,7 +9,8 @@ use growler_nemesis::internal::{FaultFacts, discarded_anything};
 use growler_results::internal::nodes::{NodeEvent, NodeVerdict, Time};
 use growler_results::internal::undone_before_outage;
 
-/// A note on the power losses that discarded no data. Either the system syncs every write, or the fault missed its writes.
+/// A note on the power losses that discarded no data, if there are any. Either the system syncs every write, or the fault missed
+/// its writes.
 pub(super) fn note(plan: &Plan) -> Option<Note> {
     let losses: Vec<bool> = plan.faults.iter().filter_map(discarded_anything).collect();
     let subject = match (losses.iter().filter(|discarded| !**discarded).count(), losses.len()) {
@@ -26,7 +27,7 @@ pub(super) fn note(plan: &Plan) -> Option<Note> {
 }
 
 /// Notes on the data that disk faults discarded before a node first failed to return. That loss may explain why the run
-/// has no verdict. Empty if the node log already has findings.
+/// has no verdict. Empty if `nodes`, the result of checking the node log, already has anomalies.
 pub(super) fn before_outage(plan: &Plan, log: &[NodeEvent], nodes: &NodeVerdict) -> Vec<Note> {
     if nodes.has_findings() {
         return Vec::new();

@@ -63,7 +63,7 @@ impl Progress {
         }
     }
 
-    /// Prints a line that stays on the screen.
+    /// Prints a line that stays on the screen, unless the display is silent.
     pub(crate) fn say(&self, line: &str) {
         match &self.bar {
             Some(bar) => bar.suspend(|| say(line)),
@@ -83,8 +83,9 @@ impl Progress {
         }
     }
 
-    /// Shows the load until the handle is aborted. `phase_end` is when the current phase ends, if that is known.
-    /// `client_links` means that faults reach only the links between clients and nodes.
+    /// Spawns a task that periodically shows the load's rate and counts, the remaining time and the active `faults`, until the
+    /// returned handle is aborted. `phase_end` is when the current phase ends, if that is known. `client_links` means that
+    /// faults reach only the links between clients and nodes.
     pub(crate) fn follow(
         &self,
         load: Arc<Load>,
@@ -164,7 +165,7 @@ impl CaseProgress {
         self.total - self.owed
     }
 
-    /// Estimates the remaining time from the mean time per case so far.
+    /// Estimates the remaining seconds from the mean time per case so far. `None` until a case is done.
     fn seconds_left(&self) -> Option<u64> {
         let per_case = self.elapsed.checked_div(u32::try_from(self.done()).ok()?)?;
         Some(per_case.checked_mul(u32::try_from(self.owed).ok()?)?.as_secs())
@@ -199,7 +200,7 @@ impl FaultChanges {
         self.now.iter().map(|fault| self.describe(fault)).collect::<Vec<_>>().join(", ")
     }
 
-    /// Describes the active faults and the changes, and forgets the changes.
+    /// Lists the active faults and those that were healed since the last call, and forgets the healed ones.
     fn take(&mut self) -> String {
         let ended = std::mem::take(&mut self.ended);
         if ended.is_empty() {

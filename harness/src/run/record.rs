@@ -24,7 +24,8 @@ use crate::clock::nanoseconds;
 use crate::spec::{ClusterFile, TestSpec, missing_crash_points};
 use crate::target::OwnCluster;
 
-/// A run's record. A watch serializes it for the child that checks the window, so serde must not skip any field.
+/// All that a run's verdict needs besides the history and the options. A watch serializes it for the child process that checks
+/// the window, so serde must not skip any field.
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) struct Record {
     /// The content of `test.json`, with the notes but without `end`.
@@ -34,13 +35,15 @@ pub(super) struct Record {
     pub(super) load: LoadRecord,
 }
 
-/// The requirements that the history's coverage is measured against. In a watch, they may differ from the options.
+/// What the checks need to know about a run's load: the requirements that the history's coverage is measured against, which in
+/// a watch may differ from the options, the faults, and how the load ended.
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) struct LoadRecord {
     /// The functions that must succeed.
     pub(super) functions: Vec<String>,
-    /// The requested kinds of fault, and what the nemesis did.
+    /// The requested kinds of fault.
     pub(super) faults: Vec<String>,
+    /// What the nemesis did.
     pub(super) plan: Option<Plan>,
     /// When the workers sent only writes, in nanoseconds.
     pub(super) long_lags: Vec<Range<u64>>,
@@ -61,7 +64,8 @@ pub(super) struct LoadRecord {
 }
 
 impl Run {
-    /// Writes the rest of the history, and the plan. False if that failed.
+    /// Finishes the history file, and writes `plan.json` if the nemesis ran. Returns false if either failed, and notes that as
+    /// an environment error.
     pub(super) fn close_files(&mut self) -> bool {
         let mut errors = Vec::from_iter(self.recorder.finish().err().map(|e| e.to_string()));
         if let Some(Plan { seed, faults }) = self.notes.plan.clone() {
@@ -76,7 +80,8 @@ impl Run {
         is_whole
     }
 
-    /// Evaluates the node log, and moves its result and all notes into the run's record.
+    /// Builds the run's record from `self.test`, which it leaves empty, the notes, and an evaluation of the node log. It also
+    /// stops a custom workload's process for proposing arguments.
     pub(super) fn take_record(&mut self) -> Record {
         self.notes.internal.extend(crate::panics::seen());
         self.notes.environment.extend(self.custom.as_ref().and_then(|custom| custom.finish()));
@@ -195,7 +200,8 @@ pub(super) fn interrupted_during(phase: &str, why: Option<&str>) -> String {
     format!("interrupted during {phase}{}", why.map(|why| format!(": {why}")).unwrap_or_default())
 }
 
-/// Notes on what the user may believe that the run tested, although it did not.
+/// Notes on what the user may believe that the run tested, although it did not: crash points, scenarios, and network faults
+/// between nodes.
 fn untested(spec: &TestSpec) -> Vec<String> {
     let mut notes = Vec::from_iter(missing_crash_points(spec));
     notes.extend(spec.faults.why_timed.clone());

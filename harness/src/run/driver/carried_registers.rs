@@ -2,8 +2,9 @@
 //!
 //! A *window* is one of the consecutive runs of a *watch* (`growler watch`).
 //!
-//! Each is written once, under a key that is never used again, and is carried only if that write was acknowledged. So no late
-//! write can change it. Every later window's history begins with a copy of that write, and the ordinary checks verify the reads.
+//! Each register is written once, under a key that is never used again, and is carried only if that write was acknowledged. So
+//! no late write can change it. Every later window's history begins with a copy of that write, and the ordinary checks verify
+//! the reads. A register that is no longer carried is *retired*.
 //!
 //! Slot `i` gets a new key every `2^(i+1)` windows, so the keys have a wide range of ages. For example, slot 0 is
 //! replaced after windows 1, 3, 5, …, slot 1 after windows 2, 6, 10, …, and slot 2 after windows 4, 12, 20, ….
@@ -17,13 +18,13 @@ use growler_workloads::workload::{Context, Generator, Invocation, Next};
 use parking_lot::Mutex;
 use serde_json::Value;
 
-/// What the keys begin with.
+/// The prefix of the keys of carried registers.
 pub(crate) const PREFIX: &str = "carried-";
 /// The values of carried registers count up from here, above every value that a workload writes in one window.
 const FIRST_VALUE: u64 = 1_000_000_000_000;
 /// Every key is read at least this often, if the rate allows.
 const PERIOD: Duration = Duration::from_secs(20);
-/// The workload gets at least this many turns between two operations on carried registers.
+/// The workload's generator is called at least this many times between two operations on carried registers.
 const SPACING: u32 = 3;
 
 /// Whether an operation on this key is one on a carried register.
@@ -128,7 +129,8 @@ impl Carried {
     }
 }
 
-/// A workload's generator, with operations on the carried registers in between.
+/// Wraps a workload's generator: it interleaves writes and reads of the carried registers with the workload's operations, and
+/// reads each register after the workload's final reads.
 pub(crate) struct Carrying {
     workload: Box<dyn Generator>,
     carried: Arc<Mutex<Carried>>,
@@ -136,7 +138,7 @@ pub(crate) struct Carrying {
     clients: u64,
     interval: Duration,
     due: Duration,
-    /// The workload's turns since the last operation on a carried register.
+    /// The calls of the workload's generator since the last operation on a carried register.
     since: u32,
     is_ending: bool,
     /// The final reads of the carried registers, which follow those of the workload.

@@ -52,13 +52,13 @@ use crate::run::{Run, faults};
 use crate::spec::TestSpec;
 use crate::target::{Connector, OwnCluster, Route, System};
 
-/// A wait for credentials that is long enough to be reported.
+/// A wait for credentials is reported if it takes at least this long.
 const LONG_WAIT: Duration = Duration::from_secs(1);
 
-/// A workload that is sent in DynamoDB's protocol.
+/// The driver that sends a workload's operations with growler's own DynamoDB client.
 pub(crate) struct DynamoDb {
     spec: TestSpec,
-    /// The set-up needs exclusive access to it, so it must not be cloned earlier.
+    /// The set-up needs exclusive access to the workload, so this `Arc` must not be cloned earlier.
     workload: Arc<DynamoDbWorkload>,
     clients: ClientFactory,
     /// Creates clients for the nodes' own endpoints, if the load uses the cluster's shared endpoint.
@@ -177,7 +177,8 @@ impl Criteria for DynamoDb {
     }
 }
 
-/// Creates clients for the nodes' own endpoints, without spending caps. `None` if this client cannot use those endpoints.
+/// A factory of clients, without spending caps, that bypass the cluster's shared endpoint and send to the nodes' own endpoints.
+/// `None` if the system has no such endpoints, or this client cannot use them.
 fn direct_clients(system: &System, connector: &Connector, timeout: Duration) -> Option<ClientFactory> {
     let endpoints = system.own_cluster().and_then(OwnCluster::direct_endpoints)?;
     connector.factory(endpoints, timeout, Caps::default()).ok()
@@ -196,7 +197,8 @@ fn failure(error: PrepareError) -> SetUpFailure {
     failure(error.released().to_string())
 }
 
-/// What a workload's set-up and probes have found and recorded.
+/// Assembles the result of a successful set-up, and takes the events that it recorded out of `journal`. `keys` are the probe
+/// keys, as `(key, partition)`.
 fn prepared(
     workload: &DynamoDbWorkload,
     journal: &Probing,

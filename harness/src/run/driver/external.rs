@@ -65,14 +65,14 @@ use crate::target::{Route, System};
 const PATIENCE: u32 = 3;
 /// The most client processes that are started in parallel.
 const AT_ONCE: usize = 8;
-/// The set-up gives up on a request after this many protocol violations by the client.
+/// The set-up gives up on a request after this many failures of the client itself, such as protocol violations.
 const MOST_BREACHES: u32 = 3;
 /// The URL schemes that use TLS. A client checks such a URL's host name against the server's certificate, so the name cannot be
 /// replaced with the address of growler's proxy.
 const TLS: [&str; 3] = ["https", "rediss", "wss"];
 const SECOND_NS: u64 = 1_000_000_000;
 
-/// A workload that external clients carry out.
+/// The driver that sends a workload's operations through the user's own clients.
 pub(crate) struct External {
     pool: Arc<Pool>,
     endpoints: Vec<Endpoint>,
@@ -96,7 +96,7 @@ pub(crate) struct External {
 }
 
 impl External {
-    /// The driver of this run. Nothing is started yet.
+    /// Creates the driver of this run, and starts the proxies for request faults if the run needs them. No client is started yet.
     pub(crate) fn new(run: &Run, system: &System, source: &UserClient) -> anyhow::Result<Self> {
         let (spec, mut endpoints) = (&run.spec, system.endpoints());
         let request_faults = RequestFaults::start(spec, &mut endpoints)?;
@@ -144,13 +144,13 @@ impl External {
         })
     }
 
-    /// A probe of a key that nothing has used, so that no client sees a repeated write.
+    /// Builds a probe call of the kind `service`. Its key is `key` plus a new number, so that no client sees a repeated write.
     fn probe_call(&self, key: &str, service: Service) -> Call {
         self.pool.workload.probe(service, format!("{key}{}", self.probes.fetch_add(1, Ordering::Relaxed)))
     }
 
     /// Repeats a call of the set-up until it succeeds, through these nodes in turn. `within` limits each attempt. Gives up once
-    /// the launcher's `patience` has passed, or after `MOST_BREACHES` failures of the clients themselves.
+    /// the time limit of the set-up has passed, or after `MOST_BREACHES` failures of the clients themselves.
     async fn insist(
         &self,
         nodes: &[usize],
@@ -193,7 +193,8 @@ impl External {
         }
     }
 
-    /// Sends `tear-down`, if the client has it. Returns why it failed.
+    /// Sends `tear-down` through one node, if the set-up started a client and the client offers that function. Returns the
+    /// error if it failed.
     async fn remove_data(&self) -> Option<String> {
         let node = self.route.entry(*self.members.lock().first()?);
         let (mut client, launcher) = (self.pool.probers[node].lock().await, &self.pool.launcher);
@@ -405,7 +406,8 @@ fn client_url(endpoint: &Endpoint) -> String {
     proxied().unwrap_or_else(|| endpoint.url.clone())
 }
 
-/// Whether the proxy replaces the host name that a TLS client verifies.
+/// Whether the endpoint uses TLS, and the URL that clients get has another host, that of growler's proxy. A client could then
+/// not verify the server's certificate.
 fn hides_name(endpoint: &Endpoint) -> bool {
     let urls = Url::parse(&endpoint.url).ok().zip(Url::parse(&client_url(endpoint)).ok());
     urls.is_some_and(|(real, given)| TLS.contains(&real.scheme()) && real.host_str() != given.host_str())

@@ -128,7 +128,7 @@ impl<C: Injector> Requests for WithClients<C> {
     }
 }
 
-/// Converts to the client's type: the workloads crate does not depend on the nemesis.
+/// Converts the nemesis's kind of request fault to the workloads crate's equivalent. That crate does not depend on the nemesis.
 fn in_client(mishap: Mishap) -> mishaps::Mishap {
     match mishap {
         Mishap::AnswerLost => mishaps::Mishap::AnswerLost,

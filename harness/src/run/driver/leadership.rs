@@ -18,8 +18,8 @@ use crate::target::Leader;
 
 const SURVEY_INTERVAL: Duration = Duration::from_millis(500);
 
-/// Finds the leader: sends probe writes to the nodes with the indexes `members`, until one acknowledges a write. Fails with each
-/// node's last error if none does so `within` this time.
+/// Finds the leader and stores it in `leader`: sends probe writes to the nodes with the indexes `members`, until one acknowledges
+/// a write. Fails with each node's last error if none does so `within` this time.
 pub(crate) async fn find(
     driver: &dyn Driver,
     leader: &Leader,
@@ -55,8 +55,9 @@ pub(crate) struct Survey<'a> {
 }
 
 impl Survey<'_> {
-    /// Returns advice for the cluster file if only one node accepts writes throughout `patience`. The wait is needed
-    /// because the other nodes may still be starting.
+    /// Sends probe writes to all members repeatedly. If throughout `patience` one acknowledges and all others reject them,
+    /// returns advice to declare `leader-only`. Returns `None` as soon as that is not so. The wait is needed because the other
+    /// nodes may still be starting.
     pub(crate) async fn advice(&self, patience: Duration) -> Option<String> {
         let began = Instant::now();
         loop {
@@ -87,7 +88,8 @@ impl Survey<'_> {
     }
 }
 
-/// One node acknowledged a write, and all others rejected it.
+/// A set of probe writes of which one node acknowledged its write, and all others rejected theirs. `leader` and `follower` are
+/// indexes into those writes, and `error` is the follower's.
 struct Split<'a> {
     leader: usize,
     follower: usize,
@@ -105,7 +107,8 @@ impl<'a> Split<'a> {
     }
 }
 
-/// Whether the node responded, and neither its load nor a missing table explains the error.
+/// Whether the error could be a follower's rejection of a write: an HTTP 5xx, or an unclassified error that is not retryable.
+/// A timeout, throttling, a missing table and a failure of the user's client are not.
 pub(crate) fn is_rejection(error: &RequestError) -> bool {
     match ErrorClass::of(&error.name) {
         ErrorClass::ServerError => true,

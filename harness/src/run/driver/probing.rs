@@ -28,7 +28,8 @@ pub(crate) struct Probing {
 }
 
 impl Probing {
-    /// Creates the journal of a client that sends to the first node or the leader. `concurrency` is that of the later load.
+    /// Creates the recorder for a client that sends to the leader, or else to the first of `nodes`, which are node names.
+    /// `concurrency` is the number of workers of the later load.
     pub(crate) fn new(
         recorder: &Recorder,
         exchanges: &ExchangeRecorder,

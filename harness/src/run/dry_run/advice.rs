@@ -7,12 +7,12 @@ use super::estimate::{CAP_FLAGS, is_cut_before};
 use super::need::Need;
 use crate::spec::TestSpec;
 
-/// The highest rate that is advised.
+/// The highest `--rate` that is advised, in operations per second.
 const RATE_MAX: u32 = 100_000;
 
 /// The time and the spending caps that a command gives its runs.
 pub(crate) struct Allowance {
-    /// The caps of all runs together.
+    /// The caps of all runs together, on requests, write units and read units.
     pub(crate) caps: [Option<u64>; 3],
     /// The seconds of load that each run gets.
     pub(crate) load: f64,
@@ -24,7 +24,8 @@ impl Allowance {
     /// Returns a line for each alternative set of options with which these runs should reach a verdict, or none if the
     /// given ones suffice.
     ///
-    /// `load_at` gives the seconds of load that the runs need at a rate, and `time_for` the `--time` that provides them.
+    /// `load_at` gives the seconds of load that the runs need at one run's rate (`None` is unlimited), and `time_for` the
+    /// `--time`, in seconds, that provides them.
     pub(crate) fn advice(
         &self,
         needs: &[Need<'_>],
@@ -58,7 +59,8 @@ impl Allowance {
             .collect()
     }
 
-    /// The options that raise the caps to what these runs need at this rate.
+    /// The options, each with a leading space, that raise the given caps to what these runs need together at this rate. Empty if
+    /// the caps suffice.
     fn higher_caps(&self, needs: &[Need<'_>], rate: Option<f64>) -> String {
         let needed: Vec<_> = needs.iter().map(|need| need.caps(rate)).collect();
         let options = CAP_FLAGS.iter().zip(self.caps).enumerate().filter_map(|(at, (flag, given))| {
@@ -69,7 +71,7 @@ impl Allowance {
     }
 }
 
-/// A warning with advice, if this run may not reach a verdict.
+/// The lines of a warning with advice, if this run's time, rate or caps may not suffice for a verdict. Otherwise empty.
 pub(crate) fn shortfall(spec: &TestSpec) -> Vec<String> {
     let (need, load) = (Need::of(spec, spec.min_ok()), &spec.load);
     let allowance =

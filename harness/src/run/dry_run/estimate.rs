@@ -22,7 +22,7 @@ pub(super) const LATENCY: Duration = Duration::from_millis(5);
 /// The flags of the spending caps, in the order in which every array of caps holds them.
 pub(crate) const CAP_FLAGS: [&str; 3] = ["--max-requests", "--max-write-units", "--max-read-units"];
 
-/// What the set-up spends: the canary's requests, and the feature probes of a simple workload.
+/// What the set-up spends: the requests to the probes' table, and the feature probes of a simple workload.
 const SET_UP: Spending = spending(12.0, 7.0, 1.0, 4.0);
 
 /// What limits the requests of a run.
@@ -108,7 +108,8 @@ pub(super) fn per_hour(window: &TestSpec, caps: [Option<u64>; 3]) -> (Spending, 
     capped(Spending::default().plus(3600.0 / window.load.time.as_secs_f64(), each), limit, caps, "-per-hour")
 }
 
-/// Scales the spending down to the tightest cap, whose flag then replaces `limit`.
+/// If `total` exceeds a cap, scales it down to the tightest one, and replaces `limit` with that cap's flag, followed by `suffix`.
+/// Otherwise returns both unchanged.
 fn capped(total: Spending, mut limit: Limit, caps: [Option<u64>; 3], suffix: &str) -> (Spending, Limit) {
     let uncapped = [total.requests, total.writes + total.failed, total.reads];
     let mut fraction = 1.0;
@@ -121,7 +122,8 @@ fn capped(total: Spending, mut limit: Limit, caps: [Option<u64>; 3], suffix: &st
     (Spending::default().plus(fraction, total), limit)
 }
 
-/// The workload's cost model for this load. It is zero for a custom workload, which does not use growler's DynamoDB client.
+/// What the workload spends per operation, per item and on feature probes, if its load sends `operations` in `time`. It is zero
+/// for a custom workload, which does not use growler's DynamoDB client.
 fn cost(spec: &TestSpec, operations: f64, time: Duration) -> Cost {
     let load = Load {
         mode: Mode::of(&spec.promise),

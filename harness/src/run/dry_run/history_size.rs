@@ -14,10 +14,10 @@ use crate::spec::TestSpec;
 /// The footprint assumed for a custom workload, whose values only its client knows. It is about that of `cas-register`.
 const ASSUMED: Footprint = Footprint { disk_bytes: 300, memory_bytes: 800, has_checks_across_keys: false };
 
-/// The copies on disk: the history, and at most two temporary ones while it is checked.
+/// The number of copies of the history on disk: the file itself, and at most two temporary ones while it is checked.
 const COPIES: f64 = 3.0;
 
-/// The expected history of a run.
+/// The expected size of a run's history, and whether it can be divided.
 struct Size {
     operations: f64,
     footprint: Footprint,
@@ -70,7 +70,8 @@ pub(crate) fn size_warnings(spec: &TestSpec) -> Vec<String> {
     needs.into_iter().filter_map(warning).collect()
 }
 
-/// The operations on keys that must be checked together. Transactions connect the keys that are in use at one time.
+/// The number of operations in the smallest group of keys that must be checked together: one key, or with transactions all
+/// keys that are in use at one time.
 fn operations_per_group(spec: &TestSpec) -> f64 {
     let has_transactions = Isolation::of(spec.workload.model, &spec.promise).is_some();
     let keys = if has_transactions { spec.load.keys } else { 1 };

@@ -32,7 +32,8 @@ use crate::spec::TestSpec;
 /// The factor by which a cap must exceed the expected spending: the load may use only 90 % of it, and the estimate may be low.
 const CAP_MARGIN: f64 = 1.4;
 
-/// What each cap needs in addition: room for reservations, and for polling a stream, an index or an expiring item.
+/// The requests, write units and read units that are added to the needed caps: room for reservations, and for polling a stream,
+/// an index or an expiring item.
 const CAP_SLACK: [f64; 3] = [400.0, 150.0, 400.0];
 
 /// The seconds that an operation on a remote endpoint is assumed to take at most.
@@ -44,12 +45,13 @@ const BUSY_CONTENDED: f64 = 0.05;
 /// The most operations that are drawn from a generator to estimate the fraction that one function has.
 const DRAWS: u32 = 4000;
 
-/// The fraction assumed for a function if that estimate is not possible.
+/// The fraction of operations that a function is assumed to have if it cannot be estimated from the workload's generator.
 const SHARE_ASSUMED: f64 = 0.25;
 
-/// What a run needs for a verdict.
+/// The operations and the time of load that one run needs for a verdict. The needed rate and caps follow from them.
 pub(crate) struct Need<'s> {
     pub(super) spec: &'s TestSpec,
+    /// What one operation adds, on average, towards `--min-ok` and `--min-exposure`.
     each: Contribution,
     /// The operations that `--min-ok` or the most demanding `--slo` needs, and the option that needs them.
     samples: (f64, String),
@@ -98,7 +100,8 @@ impl<'s> Need<'s> {
         Self { spec, each, samples, latency, busy, time }
     }
 
-    /// The operations that `--min-exposure` needs at this rate.
+    /// The number of operations that `--min-exposure` needs at `rate` operations per second (`None` is unlimited). 0 if the
+    /// workload has no contention, or the rate is too low for the minimum to be enforced.
     fn contention(&self, rate: Option<f64>) -> f64 {
         let Contribution { ok, contended } = self.each;
         // An operation on several items is open once for each, and those with the most items take longest.
@@ -117,7 +120,8 @@ impl<'s> Need<'s> {
         rate.map_or(0.0, |given| self.operations(rate) / given).max(self.busy)
     }
 
-    /// The least requests, write units and read units that the caps must allow at this rate.
+    /// The least requests, write units and read units that the caps must allow at `rate` operations per second (`None` is
+    /// unlimited). All are 0 with an external client, to which caps do not apply.
     pub(crate) fn caps(&self, rate: Option<f64>) -> [f64; 3] {
         // Caps do not reach an external client.
         if self.spec.client.is_some() {
@@ -142,20 +146,22 @@ impl fmt::Display for Need<'_> {
     }
 }
 
-/// The trials needed for `successes`, if each yields `share` of one on average, with a margin of three standard deviations.
+/// The number of trials needed for `successes`, with a margin of three standard deviations, if one trial yields `share`
+/// successes on average.
 fn trials(successes: u64, share: f64) -> f64 {
     let successes = successes as f64;
     ((successes + 3.0 * (successes * share.max(1.0)).sqrt()) / share).ceil()
 }
 
-/// The time by which each kind of fault in the plan has been injected and healed once.
+/// The planned time by which each kind of fault in the plan has been injected and healed once. Zero without faults.
 fn last_debut(plan: &Plan) -> Duration {
     let mut seen = std::collections::BTreeSet::new();
     let debuts = plan.faults.iter().filter(|fault| seen.insert(&fault.fault));
     Duration::from_nanos(debuts.map(|fault| fault.planned[1]).max().unwrap_or(0))
 }
 
-/// The fraction of all operations that are samples for an objective. `None` if more operations would not give more samples.
+/// Estimates the fraction of a run's operations that are samples for an objective: those of its function, in its part of the
+/// run. `None` for recovery, goodput and slowdown, which do not count operations as samples, or if that part is empty.
 pub(crate) fn sampled_share(spec: &TestSpec, objective: &Objective) -> Option<f64> {
     let figure = objective.figure();
     if matches!(figure.metric, Metric::Recovery | Metric::Goodput | Metric::Slowdown) {
@@ -184,7 +190,8 @@ pub(crate) fn sampled_share(spec: &TestSpec, objective: &Objective) -> Option<f6
 }
 
 /// Estimates the fraction of operations that call a figure's function. It runs the workload's generator, as if every
-/// operation succeeded, until it has more than `wanted` samples.
+/// operation succeeded, until it has more than `wanted` such operations or `DRAWS` is reached. `None` if it draws none, or
+/// the run has an external client.
 fn drawn_share(spec: &TestSpec, figure: &Figure, wanted: u64) -> Option<f64> {
     let workload = growler_workloads::create(spec.workload.name, &shape(spec, Tables::own("growler-")));
     let mut generator = workload.ok().filter(|_| spec.client.is_none())?.generator();

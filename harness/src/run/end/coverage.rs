@@ -19,7 +19,8 @@ use crate::run::load::readers;
 const LOSS: &str = "the coverage of the run was not measured";
 
 impl Ending {
-    /// Measures the coverage from the history, and notes the nodes that no read reached during their faults.
+    /// Measures the coverage from the history, and stores it in the run with its minimums. With read-only clients, it also notes
+    /// the nodes that no read reached during their faults. An error is the verdict and the reason if it did not finish.
     pub(super) async fn measure_coverage(&mut self) -> Result<(), Gap> {
         let loaded = self.loaded;
         let load = self.load_coverage();
@@ -36,7 +37,8 @@ impl Ending {
         Ok(())
     }
 
-    /// Measures the contention again, without the writes whose recorded outcome a finding contradicts.
+    /// Measures the contention again, without the writes whose recorded outcome an anomaly contradicts, and replaces the stored
+    /// figure. Does nothing if there are no such writes.
     pub(super) async fn exclude_findings(&mut self, evaluation: &Evaluation) -> Result<(), Gap> {
         let dropped: Vec<_> =
             evaluation.findings().flat_map(|finding| &finding.anomaly.dropped).cloned().collect();
@@ -50,7 +52,8 @@ impl Ending {
         Ok(())
     }
 
-    /// Reads `plan.json` back, so that the verdict depends on exactly what was stored.
+    /// Reads `plan.json` back, so that the verdict depends on exactly what was stored. Returns an empty plan if the file is
+    /// missing or unreadable.
     pub(super) fn stored_plan(&self) -> PlanFile {
         let folder = &self.run.folder;
         folder.read_json(&folder.plan_json()).ok().flatten().unwrap_or_default()

@@ -10,10 +10,10 @@ use crate::judge::{Loaded, reading_progress};
 use crate::memory::MemoryLimit;
 use crate::run::progress::Progress;
 
-/// The size from which Ctrl-C can interrupt the steps on a history. A smaller one is read too quickly to need that.
+/// The size of a history file from which Ctrl-C can interrupt the steps on it. A smaller one is read too quickly to need that.
 const INTERRUPTIBLE_BYTES: u64 = 16 << 20;
 
-/// Why a step did not finish, and the verdict that follows.
+/// The outcome of a step that did not finish: the verdict that follows, and a message that says why.
 pub(super) type Gap = (Verdict, String);
 
 pub(super) struct Guard {
@@ -30,8 +30,9 @@ impl Guard {
         }
     }
 
-    /// Runs a step until it ends, memory runs out, or the user interrupts twice. The message of a failure begins with
-    /// `loss`, which says what is then missing.
+    /// Runs a step and returns its value. Fails if the step does (`environment`), if it panics (`internal`), if memory runs out
+    /// (`unknown`), or if the user interrupts twice while the history is large (`interrupted`). The message of a failure begins
+    /// with `loss`, which says what is then missing.
     pub(super) async fn run<T: Send + 'static>(
         &self,
         loss: &str,
@@ -50,7 +51,7 @@ impl Guard {
         Err((verdict, format!("{loss}: {why}")))
     }
 
-    /// Reads the history back from its file, within the memory limit.
+    /// Reads the history back from its file, within the memory limit. If it is short, later steps can no longer be interrupted.
     pub(super) async fn read_back(&mut self, run: &RecordedRun, progress: &Progress) -> Result<Loaded, Gap> {
         const LOSS: &str = "the recorded history cannot be read back";
         let file = run.folder.history();

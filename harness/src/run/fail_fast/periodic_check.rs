@@ -26,7 +26,8 @@ pub(super) struct Found {
     pub(super) time: u64,
 }
 
-/// Checks until a violation is certain, or the events end.
+/// Adds the incoming `events` to `history`, checks it periodically, and returns the first certain violation. `None` if the
+/// events end, or `shared.stop` is set, before that. Sets `shared.is_full` if `history` left out events to save memory.
 pub(super) fn until_violation(
     mut history: Growing,
     events: &Receiver<Event>,

@@ -22,7 +22,7 @@ use crate::terminal::counted;
 pub(crate) const IN_MEMORY: &str = "if this system keeps its data only in memory, killing all nodes erased it; then set \
                                     `max-unavailable` in the cluster file to a minority";
 
-/// The faults of a run that is over.
+/// What a finished run recorded about its faults: the executed plan, the scenarios' report and the nodes' events.
 pub(crate) struct FaultRecord<'a> {
     pub(crate) spec: &'a TestSpec,
     pub(crate) plan: &'a Plan,
@@ -93,7 +93,7 @@ impl FaultRecord<'_> {
         self.spec.target.reports_leaders().then(|| FailoverCount::since(self.main_start).of(self.log))?
     }
 
-    /// The faults that took nodes out, each with its start and its end.
+    /// The injected faults that made nodes unavailable, each with its actual start and end in nanoseconds since the run began.
     fn outages(&self) -> impl Iterator<Item = (&PlannedFault, [u64; 2])> + Clone {
         let installed = self.plan.faults.iter().filter(|fault| fault.outcome == Some(Outcome::Installed));
         installed.filter(|fault| Outage::of(fault).is_some()).filter_map(|fault| Some((fault, fault.actual?)))

@@ -36,16 +36,17 @@ pub(crate) struct Host {
     fit: ClusterFit,
     maintenance: Arc<MaintenanceControl>,
     clock: RunClock,
-    /// The extra time that the probes allow after a long lag.
+    /// The extra time that recovery probes allow after a long lag: a period of only writes, so that a node falls far behind.
     catch_up_time: Arc<Mutex<Duration>>,
-    /// When the load of a long lag began.
+    /// When the write-only load of the latest long lag began.
     lag_start: Duration,
     /// When the latest acknowledged write was invoked.
     last_write: Duration,
 }
 
 impl Host {
-    /// Creates the scenarios' view of `run`, whose main phase begins at `main_start`. `None` if the run has no scenarios.
+    /// Creates the scenarios' view of `run`, whose main phase begins at `main_start`, and subscribes to the load's successes.
+    /// Scenarios set `catch_up_time`, the extra time that recovery probes allow. `None` if the run has no scenarios.
     pub(in crate::run) fn of(
         run: &Run,
         load: &Arc<Load>,

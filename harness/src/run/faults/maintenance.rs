@@ -35,7 +35,7 @@ impl MaintenanceControl {
         self.running.load(Ordering::Relaxed) > 0
     }
 
-    /// Ends the pause of each command that is not running.
+    /// Makes each command that is waiting between two runs start at once.
     pub(super) fn start_now(&self) {
         self.due.notify_waiters();
     }
@@ -55,7 +55,8 @@ struct Routine {
 }
 
 impl Run {
-    /// Starts a task for each maintenance command, which runs it repeatedly. Dropping the tasks ends the commands.
+    /// Starts a task for each maintenance command, which runs it repeatedly on a random running member. Dropping the tasks ends
+    /// the commands. There are none without a cluster file.
     pub(in crate::run) fn start_maintenance(
         &self,
         system: &System,
@@ -112,7 +113,7 @@ impl Routine {
     }
 }
 
-/// How often each of the run's commands succeeded.
+/// How often each of the run's maintenance commands succeeded, by name, according to `log`.
 pub(super) fn successes(spec: &TestSpec, log: &[NodeEvent]) -> BTreeMap<String, u64> {
     let mut counts = BTreeMap::new();
     for name in spec.faults.maintenance.keys() {
@@ -125,7 +126,8 @@ pub(super) fn successes(spec: &TestSpec, log: &[NodeEvent]) -> BTreeMap<String, 
 /// The longest error, in bytes, that the summary shows. A longer one goes into a note that only `-v` shows.
 const ERROR_SHOWN_MAX: usize = 250;
 
-/// Names the commands that never succeeded. A single failure says nothing, since a fault may have been active.
+/// Notes on the commands that never succeeded, each with its first error. Other failures are not reported, since a fault may
+/// have been active.
 pub(super) fn notes(spec: &TestSpec, log: &[NodeEvent]) -> Vec<Note> {
     let mut notes = Vec::new();
     for (name, _) in successes(spec, log).iter().filter(|(_, count)| **count == 0) {
@@ -143,7 +145,7 @@ pub(super) fn notes(spec: &TestSpec, log: &[NodeEvent]) -> Vec<Note> {
     notes
 }
 
-/// The error of each run of a command, if it had one.
+/// One item for each logged run of the command with this name: its error, or `None` if it succeeded.
 fn errors<'a>(command: &'a str, log: &'a [NodeEvent]) -> impl Iterator<Item = Option<&'a String>> {
     log.iter().filter_map(move |event| match event {
         NodeEvent::Maintenance { name, error, .. } if name == command => Some(error.as_ref()),

@@ -39,7 +39,8 @@ pub(super) fn note(omissions: &[Omission], topology: Option<Topology>, spec: &Te
     (!parts.is_empty()).then(|| format!("not reached: {}", parts.join("; ")))
 }
 
-/// A dry run's line for each obstacle, with all its scenarios.
+/// A dry run's lines on the goals that cannot be tested: one for each reason, which names all its goals. Obstacles that need no
+/// note are left out.
 pub(in crate::run) fn lines(omissions: &[Omission], spec: &TestSpec) -> Vec<String> {
     let groups = by_reason(omissions, None, spec).into_iter();
     groups.map(|(why, goals)| format!("not tested: {}, because {why}", goals.join(", "))).collect()
@@ -103,8 +104,8 @@ fn missed_condition(until: Option<Until>, has_leader: bool) -> Option<&'static s
     })
 }
 
-/// Notes on the sites that planned crashes waited for, but at which none happened.
-/// A site that no node used may be misspelt.
+/// Notes on the sites that planned crashes waited for, but at which none happened: one for all that the nodes used under load,
+/// and one each for up to `SITES_NAMED` others, which may be misspelt.
 pub(super) fn site_notes(sites: &[SiteTally]) -> Vec<String> {
     let missed = sites.iter().filter(|tally| tally.not_reached > 0 && tally.strikes == 0);
     let (late, unused): (Vec<_>, Vec<_>) = missed.partition(|tally| tally.under_load);

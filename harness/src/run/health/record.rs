@@ -17,7 +17,7 @@ const EXCESS_MAX: u32 = 10;
 
 #[derive(Debug, Default, Clone, Copy)]
 pub(super) struct Record {
-    /// The last success.
+    /// The time of the last success.
     pub(super) served: Option<Instant>,
     /// When the request that began the trouble was sent.
     pub(super) troubled_since: Option<Instant>,
@@ -56,7 +56,7 @@ impl Record {
         self.excess > 0
     }
 
-    /// Whether there is more than a stray failure, and no outage yet.
+    /// Whether the excess is above 1, which is more than a stray failure, and these requests are not yet part of an outage.
     pub(super) fn is_suspect(&self) -> bool {
         self.excess > 1 && self.outage.is_none()
     }
@@ -73,7 +73,7 @@ impl Record {
         self.is_healthy() && self.serving_since.zip(self.served).is_some_and(|(from, to)| to - from >= time)
     }
 
-    /// Whether requests have failed, and none has succeeded, for this long.
+    /// Whether at least `STREAK_MIN` requests in a row have failed, and the first of them was sent at least `time` ago.
     pub(super) fn is_silent_for(&self, now: Instant, time: Duration) -> bool {
         self.streak >= STREAK_MIN && self.silent_since.is_some_and(|since| now - since >= time)
     }

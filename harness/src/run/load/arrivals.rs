@@ -52,7 +52,7 @@ impl Arrivals {
         self.next.saturating_sub(now).div_duration_f64(self.mean) as u64
     }
 
-    /// Drops the arrivals that were due before this time and are not taken.
+    /// Drops the arrivals that were due before this time and are not taken, and adds their approximate number to `shed`.
     pub(crate) fn shed(&mut self, before: Duration) {
         self.shed += self.backlog(before).0;
         self.next = self.next.max(before);

@@ -39,7 +39,7 @@ use crate::spec::TestSpec;
 /// The most clients of a burst.
 const CLIENTS: usize = 32;
 
-/// The same for external clients, each of which is a process.
+/// The most clients of a burst with external clients, each of which is a process.
 const EXTERNAL_CLIENTS: usize = 4;
 
 /// How long before a heal the first operations are sent: enough to connect on a busy machine.
@@ -111,7 +111,8 @@ pub(crate) fn deliberate_clients(spec: &TestSpec) -> Vec<Range<u64>> {
     vec![bursts, first_reader..first_reader + settings.readers as u64]
 }
 
-/// Tells the first `clients` of a node to send `operations` each. With zero operations, they only get ready.
+/// An instruction to a node's burst clients: the first `clients` of them each send `operations` operations. With zero
+/// operations, they only get ready.
 #[derive(Debug, Clone, Copy, Default)]
 struct Order {
     clients: usize,
@@ -120,7 +121,8 @@ struct Order {
     is_early: bool,
 }
 
-/// Sends bursts and steers the load as the nemesis injects and heals faults. Its clients end when it is dropped.
+/// The load's observer of the nemesis. It tells the load which nodes a fault makes unavailable, and sends a burst when they
+/// return. It owns the burst and witness clients, which end when it is dropped.
 pub(crate) struct Bursts {
     load: Arc<Load>,
     settings: Settings,
@@ -136,7 +138,8 @@ struct Node {
 }
 
 impl Bursts {
-    /// Adds idle clients to `workers`. `before` is what was recorded before the load; `executor` makes a client of a node.
+    /// Spawns each node's burst and witness clients into `workers`, where they wait for orders. `before` holds the events that
+    /// were recorded before the load. `executor` opens a client of the node with the given index.
     pub(crate) fn start(
         load: &Arc<Load>,
         settings: Settings,

@@ -37,8 +37,8 @@ impl Load {
         spots.into_iter().map(|spot| Note::new(NoteKind::BlindSpot, spot)).collect()
     }
 
-    /// Waits until the final phase exceeds `limit`, and returns the time that counted. That time restarts whenever the
-    /// number of pending cases changes.
+    /// Waits until the final phase exceeds `limit`, and returns the elapsed time. That time is measured from this call, or from
+    /// the last change in the number of pending cases.
     pub(crate) async fn exceeds(&self, limit: FinalLimit) -> Duration {
         let successes = || self.counters.ok.load(Ordering::Relaxed);
         let mut owed = Change::new(self.owed_cases());

@@ -4,7 +4,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use growler_checker::history::EventType;
 
-/// Completions so far.
+/// The numbers of a load's operations that have completed so far, by outcome, and of those that are still open.
 #[derive(Debug, Default)]
 pub struct Counters {
     /// Operations that took effect.

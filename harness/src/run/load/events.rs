@@ -18,8 +18,8 @@ pub(crate) fn invoked(op: &Invocation, process: u64, client: u64, node: Option<N
     event
 }
 
-/// Builds the completion events of one request's operations. Only the first event stores the observed API calls. The
-/// others store just the API's name.
+/// Builds a completion event for each of `begun`, the invocations of one request. `first` is the first one's result, and holds
+/// the others' in `with`. Only the first event stores `observation`, the request's API calls; the others just the API's name.
 pub(crate) fn completions(
     begun: Vec<Event>,
     mut first: Completion,

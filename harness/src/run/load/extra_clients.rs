@@ -38,7 +38,7 @@ pub(crate) enum Purpose {
     Noise,
 }
 
-/// Tells the first `clients` of a crowd to send: at these arrivals, or else in a closed loop.
+/// An instruction to a crowd: its first `clients` send at these arrivals, or in a closed loop if there are none.
 #[derive(Clone, Default)]
 struct Order {
     clients: usize,
@@ -59,11 +59,11 @@ pub(crate) struct Crowd {
     orders: watch::Sender<Order>,
 }
 
-/// One extra client: its number, its process numbers, and its connection.
+/// One extra client: its `client` number in the history, the source of its `process` numbers, and the executor it sends through.
 pub(crate) type Member = (u64, Processes, Box<dyn Executor>);
 
 impl Crowd {
-    /// Adds idle clients to `workers`.
+    /// Creates a crowd, and spawns a task into `workers` for each of `members`. They are idle until `order` is called.
     pub(crate) fn start(
         load: &Arc<Load>,
         purpose: Purpose,
@@ -81,7 +81,8 @@ impl Crowd {
         Self { shared, orders }
     }
 
-    /// Makes this many clients send: `rate` operations per second, or else in a closed loop.
+    /// Makes the first `clients` of the crowd send, and the others stop. Together they send `rate` operations per second, or in a
+    /// closed loop without a rate.
     pub(crate) fn order(&self, clients: usize, rate: Option<f64>) {
         let Shared { load, rng, .. } = &*self.shared;
         let arrivals = |rate| Arrivals::new(rng.lock().random(), rate, load.clock.elapsed());
@@ -135,7 +136,8 @@ impl Shared {
         Some(arrivals.take()?.saturating_sub(now))
     }
 
-    /// Sends one operation. Returns how long a closed loop should pause afterwards, if at all.
+    /// Takes one operation from the generator, sends it and records it. Returns how long a closed loop should pause afterwards:
+    /// `IDLE` if there was no operation, `BACK_OFF` if it was not served, and otherwise `None`.
     async fn send(
         &self,
         client: u64,
@@ -153,7 +155,8 @@ impl Shared {
         (!is_served).then_some(BACK_OFF)
     }
 
-    /// Takes an operation from the generator, and records its invocation.
+    /// Takes a noise or surge operation from the generator, chooses its node (by default `home`), and records its invocation.
+    /// `None` if there is none, or if the final reads have begun and this client has nothing to release, such as a lock.
     fn begin(&self, client: u64, processes: &mut Processes, home: usize) -> Option<Invoked> {
         let load = &self.load;
         let context = load.context(client);

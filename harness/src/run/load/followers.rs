@@ -22,12 +22,13 @@ const TICK: Duration = Duration::from_millis(50);
 const PAUSE: Duration = Duration::from_millis(250);
 const PAUSE_MAX: Duration = Duration::from_secs(16);
 
-/// The number of these clients in a run: one for each node, or none.
+/// The number of these clients in a run: one for each node with `leader-only`, unless the workload would take a follower's
+/// rejection for a wrong response. Otherwise 0.
 pub(crate) fn clients(spec: &TestSpec) -> usize {
     if spec.is_leader_only() && !judges_errors(spec.workload) { spec.target.nodes().len() } else { 0 }
 }
 
-/// Adds the clients to `workers`. They end with the main phase.
+/// Spawns a task into `workers` for each of `members`, the clients that send to followers. They end with the main phase.
 pub(crate) fn start(load: &Arc<Load>, members: Vec<Member>, workers: &mut JoinSet<()>) {
     for (number, processes, executor) in members {
         let client = Client { load: Arc::clone(load), number, processes, executor };
@@ -93,7 +94,8 @@ impl Client {
         self.load.route.entry(self.executor.home())
     }
 
-    /// Records the invocation of the generator's next operation, unless the node is known to be unreachable.
+    /// Takes the generator's next operation, addresses it to this client's node, and records its invocation. `None` if there is
+    /// no operation, the load is not running, or the node is known to be unreachable.
     async fn begin(&mut self) -> Option<Invoked> {
         let node = self.executor.home();
         if source_for(&self.load, node).is_none() || !self.load.prepare(&self.executor).await {

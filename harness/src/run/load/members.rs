@@ -26,7 +26,8 @@ pub(crate) fn present(roster: &Roster, nodes: &[String]) -> Vec<usize> {
     (0..nodes.len()).filter(|node| !absent.contains(node)).collect()
 }
 
-/// Steers workers and bursts away from absent nodes: at once, and after every change for as long as the future is polled.
+/// Keeps workers and bursts away from the nodes that do not serve: at once, and after every change of the roster for as long as
+/// the returned future is polled.
 pub(crate) fn follow(
     load: &Arc<Load>,
     roster: &Roster,
@@ -34,7 +35,7 @@ pub(crate) fn follow(
 ) -> impl Future<Output = ()> + use<> {
     let (load, roster, nodes, mut changes) =
         (Arc::clone(load), roster.clone(), nodes.to_vec(), roster.subscribe());
-    // Workers are homed on the initial members. An index beyond the nodes keeps them spread even once all spares have joined.
+    // Workers send to the initial members by default. An index beyond the nodes keeps them spread even once all spares joined.
     let spread = Vec::from_iter((!absent(&roster, &nodes).is_empty()).then_some(nodes.len()));
     let steer = move || {
         let absent = absent(&roster, &nodes);

@@ -17,8 +17,8 @@ const EVENTS_MAX: usize = 100_000;
 /// Contention is measured each time the events have grown by this factor.
 const GROWTH: f64 = 1.1;
 
-/// Contention is awaited even if the mean number of open operations is this far below the threshold that makes it a
-/// requirement, because the final reads raise that mean.
+/// Contention is awaited even if the mean number of open operations is this far below `OPEN_MIN`, from which the verdict
+/// requires it under `--rate`, because the final reads raise that mean.
 const OPEN_MARGIN: f64 = 0.5;
 
 #[derive(Debug, Default)]
@@ -64,7 +64,8 @@ impl Load {
         self.source.lock().minimums = minimums;
     }
 
-    /// Whether the load should continue in order to reach its minimums. False if nothing has succeeded: more time would not help.
+    /// Whether the load has not yet reached `--min-ok` or `--min-exposure`, and so should continue. The latter is ignored if
+    /// `--rate` keeps too few operations open. False if nothing has succeeded: more time would not help.
     pub(crate) fn lacks_minimums(&self) -> bool {
         let minimums = &self.source.lock().minimums;
         let lacks_contention = minimums.contention.as_ref().is_some_and(|contention| {

@@ -1,5 +1,5 @@
 //! The noise of the workload `noisy-neighbour`: extra load on one table, which must not disturb the other, quiet table.
-//! This module schedules the noise and places the two tables.
+//! This module schedules the noise, and puts the two tables on different nodes.
 
 use std::time::Duration;
 
@@ -29,15 +29,16 @@ pub(crate) fn clients(spec: &TestSpec) -> usize {
     if spec.workload.name == NAME { CLIENTS } else { 0 }
 }
 
-/// The requests that the noisy table is expected to get.
+/// The number of requests that the noisy table is expected to get in the whole run. Zero for other workloads.
 pub(crate) fn requests(spec: &TestSpec) -> f64 {
     let main = (spec.load.time - spec.load.warm_up).as_secs_f64();
     let all = LOW * spec.load.time.as_secs_f64() + (LOUD - LOW) * (PART[1] - PART[0]) * main;
     if spec.workload.name == NAME { all } else { 0.0 }
 }
 
-/// If the bundled store has several cells, extends the prefix of `tables` so that the quiet and the noisy table land in
-/// different cells. Returns the nodes of each table.
+/// Extends the prefix of `tables` so that the quiet and the noisy table land in different cells (independent groups of nodes) of
+/// the bundled store, and returns the nodes of each table. `None`, with `tables` unchanged, for another workload or target, or
+/// if no prefix separates them.
 pub(crate) fn separate(spec: &TestSpec, tables: &mut Tables) -> Option<Neighbours> {
     let roster = spec.target.store().filter(|_| spec.workload.name == NAME)?.roster();
     let cells = || roster.iter().filter_map(|node| node.cell.as_deref());
@@ -55,7 +56,9 @@ pub(crate) fn separate(spec: &TestSpec, tables: &mut Tables) -> Option<Neighbour
     Some(neighbours)
 }
 
-/// Plans the noise of a main phase, and notes it in `neighbours`. The future sends it.
+/// Plans the noise for a main phase from `start` to `end`, and records its times and rate in `neighbours`. The returned future
+/// makes `crowd`, the noisy table's clients, send at a low rate, at the high one during the noise, and then low again. It never
+/// completes.
 pub(crate) fn schedule(
     crowd: Crowd,
     clock: RunClock,

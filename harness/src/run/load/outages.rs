@@ -47,13 +47,14 @@ impl Outages {
         self.of(node).any(|(_, outage)| outage == Outage::Unreachable)
     }
 
-    /// The nodes, out of `nodes`, whose only kind of outage is `wanted`. With `None`, those without an outage.
+    /// The node indexes below `nodes` whose only kind of outage is `wanted`. With `None`, those without an outage.
     pub(crate) fn with_only(&self, wanted: Option<Outage>, nodes: usize) -> Vec<usize> {
         let have_one = (0..nodes).filter(|node| self.of(*node).next().is_some() == wanted.is_some());
         have_one.filter(|node| self.of(*node).all(|(_, outage)| Some(outage) == wanted)).collect()
     }
 
-    /// Where this client sends an operation that is meant for `node`.
+    /// The index of the node to which the client with this number sends an operation that is meant for `node`. That is `node`
+    /// itself, unless it has an outage that this client leaves and its region has a healthy node. `nodes` is the node count.
     pub(crate) fn route(&self, client: usize, node: usize, nodes: usize) -> usize {
         // The first client of each node never leaves: evidence of a fault and the availability report need its requests.
         let rank = client / nodes.max(1);

@@ -22,13 +22,13 @@ pub(crate) struct Processes {
 }
 
 impl Processes {
-    /// The numbers of one of `concurrency` workers.
+    /// Creates the source of process numbers for worker `client`, one of `concurrency` workers.
     pub(crate) fn new(client: u64, concurrency: u64) -> Self {
         Self::counting(client, concurrency + 1)
     }
 
-    /// The numbers of extra client `extra`, out of `all`. The extra clients take turns with the probing client's
-    /// numbers, after those that it used in the events `before` the load.
+    /// Creates the source of process numbers for the extra client with the index `extra`, out of `all`. The extra clients take
+    /// turns with the probing client's numbers, after those that it used in the events `before` the load.
     pub(crate) fn of_extra(extra: u64, all: u64, concurrency: u64, before: &[Event]) -> Self {
         let round = concurrency + 1;
         let rounds = |event: &Event| match event.process {
@@ -43,7 +43,8 @@ impl Processes {
         Self { free: Vec::new(), next, clients, session: None, earlier_sessions: 0 }
     }
 
-    /// Notes the session that served an operation. True if it replaces another, whose numbers are then never used again.
+    /// Notes the session that served an operation. Returns true if it replaces another, whose numbers are then never used again.
+    /// `None` changes nothing.
     pub(super) fn enter(&mut self, session: Option<u64>) -> bool {
         let is_new = session.is_some_and(|now| self.session.replace(now).is_some_and(|old| old != now));
         if is_new {
@@ -53,7 +54,7 @@ impl Processes {
         is_new
     }
 
-    /// A number with no open operation.
+    /// Takes a process number for a new operation: the one that was freed last, or else a fresh one.
     pub(crate) fn take(&mut self) -> u64 {
         self.free.pop().unwrap_or_else(|| {
             let fresh = self.next;

@@ -1,8 +1,7 @@
 //! Starts the two operations of a race together.
 //!
 //! A *race* is two conflicting operations, the *rivals*, that a generator wants the server to handle at the same time. It is
-//! *due* when they are the generator's next two operations, and has *taken place* if they overlapped and the server evaluated
-//! both.
+//! *due* when they are the generator's next two operations, and has *occurred* if they overlapped and the server evaluated both.
 //!
 //! Workers are busy or wait for their arrivals, so two consecutive operations may be milliseconds apart. The first worker that
 //! finds a race due therefore waits for a second one, before either takes an operation.
@@ -54,7 +53,7 @@ impl Load {
         Some(receiver)
     }
 
-    /// A note on the kinds of race that did not take place, if there are any.
+    /// A note on the kinds of race that never occurred, if there are any.
     pub(crate) fn missing_races(&self) -> Option<Note> {
         let missing = self.source.lock().generator.races()?.missing();
         let named = missing.chunks(NAMED).next()?.join(", ");

@@ -54,7 +54,7 @@ fn hits_nodes(kind: &str) -> bool {
     needs(kind).iter().any(|need| !matches!(need, Capability::Requests | Capability::Load))
 }
 
-/// Whether some calls of this function are reads.
+/// Whether the function `f` can be a read of the kind that readers send: `read`, `poll` or `txn`.
 pub(crate) fn may_read(f: &str) -> bool {
     is_read(f, &Value::Array(Vec::new()))
 }
@@ -73,7 +73,7 @@ pub(crate) fn only_reads(op: &Invocation) -> bool {
     is_read(f, &op.value) || f.ends_with("read") || matches!(f, "GetItem" | "Scan")
 }
 
-/// Adds the readers to `workers`. They end with the main phase.
+/// Spawns a task into `workers` for each of `members`, the readers. They end with the main phase.
 pub(crate) fn start(load: &Arc<Load>, seed: u64, members: Vec<Member>, workers: &mut JoinSet<()>) {
     let mut seeds = ChaCha8Rng::seed_from_u64(seed);
     for member in members {
@@ -102,12 +102,14 @@ pub(super) fn is_main(load: &Load, source: &Source) -> bool {
     !source.is_ending && *load.mode.borrow() == Mode::Go
 }
 
-/// Locks and returns the source of operations, if the load is running and this node is not known to be unreachable.
+/// Locks and returns the load's generator and its state. `None` if the load is held or stopped, the final reads have begun, or
+/// `node` is known to be unreachable.
 pub(super) fn source_for(load: &Load, node: usize) -> Option<MutexGuard<'_, Source>> {
     Some(load.source.lock()).filter(|source| is_main(load, source) && !source.outages.is_unreachable(node))
 }
 
-/// Takes a read of a recently written key from the generator.
+/// Takes a read of a recently written key from the generator, addressed to `node`. `None` if `DRAWS` tries yield none, the load
+/// is not running, or `node` is known to be unreachable.
 fn draw(load: &Load, node: usize, rng: &mut ChaCha8Rng) -> Option<Invocation> {
     let mut source = source_for(load, node)?;
     let mut ops = (0..DRAWS).map_while(|_| source.generator.burst(rng.random()));
@@ -126,7 +128,8 @@ fn begin(
     Some(load.invoke(&mut *source_for(load, node)?, op, &context, processes, None))
 }
 
-/// The start and the end of each read that was sent, by node and in order. None if the workload has no reads.
+/// The start and the end of each read that was sent, in nanoseconds, by node name and in order of start. A read without an end
+/// ends at `u64::MAX`. `None` if `operations` has no reads.
 fn sent_reads<'h>(operations: &[Operation<'h>]) -> Option<BTreeMap<&'h str, Vec<(u64, u64)>>> {
     let mut reads = operations.iter().filter(|op| is_read(op.f(), op.argument())).peekable();
     reads.peek()?;

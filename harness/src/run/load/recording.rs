@@ -22,14 +22,15 @@ use super::routing::service_of;
 use super::{Load, Source};
 use crate::target::Route;
 
-/// The step between the `client` numbers of one client's sessions: a power of ten, so that the last digits name the client.
+/// The step between the `client` numbers of one client's sessions: the least power of ten above `clients`, the number of
+/// clients, but at least 1000. So the last digits name the client.
 pub(crate) fn session_step(clients: u64) -> u64 {
     10_u64.pow(clients.max(100).ilog10() + 1)
 }
 
 impl Load {
-    /// Tracks the writes, so that a stale final read is repeated once the system has had time to settle. `before` holds
-    /// the events of the set-up.
+    /// Makes the load track its writes, so that a stale final read is repeated once the system has had time to settle.
+    /// `before` holds the events of the set-up.
     pub(crate) fn repeat_stale_finals(&self, before: &[Event]) {
         let mut stale_finals = StaleFinals::default();
         before.iter().for_each(|event| stale_finals.update(event));
@@ -58,7 +59,8 @@ impl Load {
         });
     }
 
-    /// Records an event, after the scheduled events that are due.
+    /// Records an event, and returns it with its index and time. First records the scheduled invocations that are due, such as
+    /// that of an expiry.
     pub(super) fn record(&self, source: &mut Source, event: Event) -> Event {
         while let Some(event) = source.scheduled.take(|| self.clock.elapsed()) {
             let scheduled = self.append(source, event);
@@ -67,7 +69,8 @@ impl Load {
         self.append(source, event)
     }
 
-    /// Records the completion of the invocation with this index, and frees its process number unless it is indeterminate.
+    /// Records `event`, the completion of the invocation with the index `invocation`, and frees its process number unless it is
+    /// indeterminate. With sessions, both events get their session's `client`, and a fresh `process` if `is_new_session`.
     pub(super) fn record_completion(
         &self,
         source: &mut Source,

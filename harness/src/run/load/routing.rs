@@ -64,13 +64,16 @@ impl Load {
         self.route.is_owed_by_each_node(Service::StrongRead)
     }
 
-    /// The generator's view of the load. It sees one node if only the leader serves. Each link to a shared endpoint is a node.
+    /// The context for a call of the generator by `client`: the current time, and the number of nodes that it may choose from.
+    /// That is 1 if only the leader serves. With a shared endpoint, each link to it counts as a node.
     pub(super) fn context(&self, client: u64) -> Context {
         let nodes = if self.has_choice() || self.route.leader().is_none() { self.nodes.len() } else { 1 };
         Context { time: self.clock.elapsed(), client, nodes }
     }
 
-    /// A worker's next operation, with its node.
+    /// Takes a worker's next operation from the generator, and sets its node according to the route and the active faults.
+    /// `home` is the worker's default node. During a long lag it prefers writes, and among the final reads it may repeat a stale
+    /// one.
     pub(super) fn next_routed(&self, source: &mut Source, context: &Context, home: usize) -> Next {
         let only_writes = source.outages.is_long_lag && !source.is_ending;
         let generator = &mut source.generator;
@@ -104,7 +107,8 @@ impl Load {
     }
 }
 
-/// What a request to `node` counts as when tracking stalls. `None` for a request to a follower, which need not serve it.
+/// What a request of the kind `service` to `node` is tracked under for stalls: that node if each node must serve it, and
+/// otherwise the cluster as a whole. `None` for a request to a follower, which need not serve it.
 fn demand(route: &Route, service: Service, node: usize) -> Option<Demand> {
     if route.is_owed_by_each_node(service) {
         return Some(Demand::of(service, Some(node)));
@@ -112,7 +116,8 @@ fn demand(route: &Route, service: Service, node: usize) -> Option<Demand> {
     (route.entry(node) == node).then(|| Demand::of(service, None))
 }
 
-/// Classifies an operation as a read or a write. A custom model declares its reads in `custom_reads`, whatever their names.
+/// Classifies an operation as `StrongRead` (any read) or `Write`. A custom model declares its reads in `custom_reads`, whatever
+/// their names.
 pub(super) fn service_of(op: &Invocation, custom_reads: Option<&[&str]>) -> Service {
     let is_read =
         custom_reads.map_or_else(|| readers::only_reads(op), |reads| reads.contains(&op.f.as_str()));

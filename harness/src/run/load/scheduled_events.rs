@@ -21,7 +21,7 @@ impl ScheduledEvents {
         self.waiting.insert((due, self.count), event);
     }
 
-    /// The next invocation that is due. The clock is read only if one is waiting.
+    /// Removes and returns the earliest invocation, if it is due by `now`. `now` is called only if one is waiting.
     pub(crate) fn take(&mut self, now: impl FnOnce() -> Duration) -> Option<Event> {
         let first = self.waiting.first_entry()?;
         let first = Some(first).filter(|first| first.key().0 <= now())?;

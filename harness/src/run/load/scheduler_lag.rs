@@ -15,7 +15,8 @@ const PERIOD: Duration = Duration::from_millis(10);
 /// Tokio's timers fire up to this late on an idle machine.
 const RESOLUTION: Duration = Duration::from_millis(2);
 
-/// Runs `phase`, and meanwhile measures how late a timer on the workers' runtime fires, and how far `load` falls behind its rate.
+/// Runs `phase`, and returns its output with two measurements: how late a timer on the workers' runtime fired meanwhile, and how
+/// far `load` fell behind its rate.
 pub(crate) async fn measure<T>(load: &Arc<Load>, phase: impl Future<Output = T>) -> (T, Pacing) {
     let (stop, mut stopped) = tokio::sync::oneshot::channel::<()>();
     let watched = Arc::clone(load);

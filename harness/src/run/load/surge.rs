@@ -24,10 +24,11 @@ pub(crate) const ADDED: usize = 9;
 /// The most extra clients in an open loop, unless a closed loop would need more.
 const OPEN_LOOP_CLIENTS: usize = 512;
 
-/// The most external clients, each of which is a process.
+/// The most extra clients if they are external, since each is then a process.
 const EXTERNAL_CLIENTS: usize = 72;
 
-/// The clients that a run's surges need. In an open loop, they can deliver the rate even if every request times out.
+/// The number of extra clients for a run's surges, or 0 if it has none. In an open loop, they are enough to deliver the rate
+/// even if every request times out, up to the limits on their number.
 pub(crate) fn clients(spec: &TestSpec) -> usize {
     let load = &spec.load;
     let closed = load.concurrency.saturating_mul(ADDED);
@@ -40,7 +41,7 @@ pub(crate) fn clients(spec: &TestSpec) -> usize {
     }
 }
 
-/// The planned surges, as times since the run began.
+/// The start and end of each planned surge, as times since the run began.
 pub(crate) fn windows(plan: &Plan) -> impl Iterator<Item = [Duration; 2]> {
     plan.faults
         .iter()
@@ -48,7 +49,8 @@ pub(crate) fn windows(plan: &Plan) -> impl Iterator<Item = [Duration; 2]> {
         .map(|fault| fault.planned.map(Duration::from_nanos))
 }
 
-/// Extends the `planned` end of the load, if necessary, so that the run can see whether goodput returns after the last surge.
+/// The time at which the load should end: `planned`, or later if the run needs that to see whether goodput returns within
+/// `--recovery` after the last surge.
 pub(crate) fn load_end(spec: &TestSpec, plan: &Plan, planned: Duration) -> Duration {
     // The check needs two windows of a second or 100 requests each. The rest is a margin for an imprecise baseline and
     // a late heal.

@@ -30,8 +30,9 @@ use tokio::task::JoinSet;
 use super::process_ids::Processes;
 use super::{Load, Member};
 
-/// How many witnesses a step writes at its start, and how many it deletes.
+/// How many witnesses a step of a scenario writes at its start. It also limits the jobs of one kind that start together.
 const WRITES: usize = 4;
+/// The most witnesses that a step of a scenario deletes.
 const DELETES: usize = 2;
 
 /// How many of the latest written and deleted witnesses a sweep reads. The final reads cover all.
@@ -92,7 +93,7 @@ pub(crate) struct Witnesses {
 }
 
 impl Witnesses {
-    /// Adds idle clients to `workers`.
+    /// Spawns a task into `workers` for each of `members`, the witness clients. They are idle until they get a job.
     pub(super) fn start(load: &Arc<Load>, members: Vec<Member>, workers: &mut JoinSet<()>) -> Self {
         let keys = Arc::<Mutex<Keys>>::default();
         let mut clients: Vec<Vec<Handle>> = load.nodes().iter().map(|_| Vec::new()).collect();
@@ -131,7 +132,8 @@ impl Witnesses {
         }
     }
 
-    /// Hands out the jobs that are due.
+    /// Assigns the jobs that the scenario's current order calls for now: the next reads of a sweep, or periodically a new
+    /// witness's write and reads of the latest one. Call it regularly.
     pub(crate) fn tick(&self) {
         let now = Instant::now();
         let mut stream = self.stream.lock();
@@ -213,7 +215,8 @@ impl Keys {
         self.unread = reads.map(|read| (read.clone(), 0)).collect();
     }
 
-    /// Adds an acknowledged witness. Every second one is never deleted, since a delete would hide the loss of its write.
+    /// Adds an acknowledged witness, and keeps only the latest `SWEPT_WRITES`. Every second one is never deleted, since a delete
+    /// would hide the loss of its write.
     fn add(&mut self, mut witness: Witness) {
         self.count += 1;
         witness.delete.take_if(|_| self.count.is_multiple_of(2));
@@ -221,7 +224,8 @@ impl Keys {
         self.written.truncate(SWEPT_WRITES);
     }
 
-    /// Sets the number of deletes for a step that begins, so that it deletes only witnesses of earlier steps.
+    /// Sets the number of deletes for a scenario's step that begins: at most `DELETES`, and no more than there are deletable
+    /// witnesses now, so that it deletes only those of earlier steps.
     fn allow_deletes(&mut self) {
         self.deletes_left =
             self.written.iter().filter(|witness| witness.delete.is_some()).take(DELETES).count();
@@ -319,7 +323,7 @@ impl Load {
         if source.is_ending { None } else { source.generator.witness() }
     }
 
-    /// The mean time between two arrivals. Zero in a closed loop.
+    /// The mean time between two operations under `--rate`. Zero without a rate.
     fn arrival_interval(&self) -> Duration {
         self.arrivals.as_ref().map_or(Duration::ZERO, |arrivals| arrivals.lock().mean)
     }

@@ -16,7 +16,8 @@ use crate::run::{Run, reach};
 use crate::target::{FailedHeals, System};
 
 impl Run {
-    /// Waits for the last heal and the recovery after it.
+    /// Waits for the nemesis to heal its faults and finish, and then for `monitor`, the task that probes the recovery. Stores the
+    /// executed plan, and records the faults, crashes and failed heals in the node log.
     pub(super) async fn await_heals(
         &mut self,
         system: &System,

@@ -11,7 +11,8 @@ use crate::run::Run;
 use crate::run::recovery::Probes;
 
 impl Run {
-    /// Probes all nodes, unless a round has just missed its deadline. Returns whether the final reads should be made.
+    /// Probes all nodes and logs that round, unless one has missed a deadline at or after `load_end`. Returns whether the final
+    /// reads should be made: whether, by the probes, the system can serve them reliably.
     pub(super) async fn probe_after_load(&mut self, probes: &Probes, load_end: Time) -> bool {
         let has_just_missed = self.node_log.missed_rounds().iter().any(|round| round.deadline >= load_end);
         if !has_just_missed {
@@ -29,7 +30,8 @@ impl Run {
         can_read && self.can_end_without(probes)
     }
 
-    /// Whether the final reads are right even if replicas, streams and indexes have not caught up.
+    /// Whether the final reads are strongly consistent, and read nothing that lags, such as a stream or an index. They are then
+    /// valid even if replicas have not caught up.
     pub(super) fn has_strong_final_reads(&self) -> bool {
         let lagging = table_kind(self.spec.workload).and_then(TableKind::lagging_part);
         Mode::of(&self.spec.promise) == Mode::Strong && lagging.is_none()

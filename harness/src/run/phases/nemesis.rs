@@ -29,7 +29,7 @@ pub(super) type NemesisTask = JoinHandle<(NemesisReport, ScenarioReport)>;
 
 impl Run {
     /// Spawns the nemesis, which also runs the scenarios if there is a `host`. The main phase is planned to begin at
-    /// `main_start`.
+    /// `main_start`. `next_index` is the next free index in the fault plan, to which the scenarios add their faults.
     pub(super) fn spawn_nemesis(
         &self,
         nemesis: Nemesis,
@@ -46,7 +46,8 @@ impl Run {
         tokio::spawn(run_scenarios(nemesis, settings, Box::new(host), next_index, stop))
     }
 
-    /// The successes and contended writes that a run without `--time` must reach before it ends.
+    /// The numbers of successes and contended writes that a run without `--time` must reach before it ends. With `--time`, there
+    /// are no minimums.
     pub(super) fn minimums(&self, scene: &Scene<'_>) -> Minimums {
         let spec = &self.spec;
         let races = spec.load.concurrency > 1 && scene.driver.races() && spec.custom_model().is_none();
@@ -56,7 +57,9 @@ impl Run {
         }
     }
 
-    /// Lets the load run until `planned_end`, or without `--time` until it has tested enough.
+    /// Lets the load run until `planned_end`. Without `--time`, it runs until the nemesis has finished and the minimums are met,
+    /// or its longest allowed time is up. A workload of test cases runs until they are done. Returns `Break` if the run is cut
+    /// short, as by an interruption.
     pub(super) async fn until_main_end(
         &mut self,
         planned_end: Duration,
@@ -93,7 +96,8 @@ impl Run {
         }
     }
 
-    /// Why the load should end now, if continuing would test nothing more.
+    /// Why the load should end now, if continuing would test nothing more: a fault could not be healed, or, with `--fail-fast`
+    /// and scenarios but no `--allow`, the cluster missed two recovery deadlines in a row.
     pub(super) fn dead_end(&self, scene: &Scene<'_>) -> Option<&'static str> {
         if scene.system.own_cluster().is_some_and(OwnCluster::has_given_up) {
             return Some("a fault could not be healed");
@@ -121,7 +125,7 @@ impl Run {
         )
     }
 
-    /// Adds the annotations of `growler mark` to the plan.
+    /// Stops listening for `growler mark`, and inserts the annotations that it received into the executed plan, as faults.
     pub(super) fn note_marks(&mut self, marks: std::io::Result<Marks>) {
         match marks {
             Ok(marks) => {

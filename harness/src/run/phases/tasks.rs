@@ -51,7 +51,8 @@ pub(super) struct Tasks {
     pub(super) control: Control,
 }
 
-/// What the main phase will start. It is prepared before the warm-up, because extra clients and probes follow its faults.
+/// The times of the main phase, and the nemesis that it will start. They are prepared before the warm-up, because the extra
+/// clients and the recovery probes react to the faults.
 pub(super) struct MainPlan {
     /// When the warm-up ends, on the run's clock.
     pub(super) start: Duration,
@@ -125,7 +126,8 @@ impl Run {
         }
     }
 
-    /// The number of the first read-only client, and the step between a client's sessions, where the run has those.
+    /// The `client` number of the first reader or follower, and the step between the `client` numbers of one client's sessions.
+    /// Each is `None` if the run has no such clients, or no sessions.
     pub(super) fn numbering(&self, scene: &Scene<'_>) -> (Option<u64>, Option<u64>) {
         let extra = burst::Settings::of(&self.spec);
         let clients = self.spec.load.concurrency + 1 + extra.all(scene.probes.nodes.len());
@@ -161,7 +163,9 @@ impl Run {
         if self.spec.client.is_some() { load } else { load.logging_to(self.exchanges.clone()) }
     }
 
-    /// Adds the readers, and the idle clients of bursts and surges, to `workers`. A task of `tasks` schedules any noise.
+    /// Spawns all extra clients into `workers`, and returns the controls of bursts and surges for the nemesis. `reading` are the
+    /// executors of the readers and then the followers. Any noise is scheduled within `main`, the start and end of the main
+    /// phase, by a task that is added to `tasks`.
     fn start_extra_clients(
         &mut self,
         load: &Arc<Load>,
@@ -213,7 +217,8 @@ impl Run {
     }
 }
 
-/// Opens the executors of readers and followers. If they have work, they start now, or a slow client would miss the first fault.
+/// Opens the executors of the readers, and then of the followers. If they will have operations to send, it also starts their
+/// client processes now, since a slow one would otherwise miss the first fault.
 async fn open_readers(spec: &TestSpec, scene: &Scene<'_>) -> anyhow::Result<Vec<Box<dyn Executor>>> {
     let all =
         (0..readers::clients(spec)).chain(0..followers::clients(spec)).map(|node| scene.driver.reader(node));

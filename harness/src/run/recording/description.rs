@@ -18,13 +18,13 @@ const NOT_SETTINGS: [&str; 6] = ["wait", "allow-remote", "cacert", "plan", "out"
 /// The key of `versions` that identifies the build (`harness/build.rs`). Earlier releases lack it.
 pub(crate) const BUILD: &str = "growler-build";
 
-/// The `versions` of `test.json` and `suite.json`.
+/// The `versions` of `test.json` and `suite.json`: growler's release number and its build identifier, by name.
 pub(crate) fn versions() -> BTreeMap<String, String> {
     let versions = [("growler", env!("CARGO_PKG_VERSION")), (BUILD, env!("GROWLER_BUILD"))];
     versions.map(|(name, version)| (name.to_owned(), version.to_owned())).into()
 }
 
-/// What is known before anything has been started.
+/// Builds the initial `test.json` of a run that began at `started`, with all that is known before the system is started.
 pub(crate) fn test_file(spec: &TestSpec, started: jiff::Timestamp) -> TestFile {
     TestFile {
         name: spec.name(),
@@ -45,8 +45,8 @@ pub(crate) fn test_file(spec: &TestSpec, started: jiff::Timestamp) -> TestFile {
     }
 }
 
-/// Whether the nodes' logs may contain a secret. A cluster file's nodes inherit the environment, and receive the
-/// client's credentials. The bundled store logs none.
+/// Whether the nodes' logs may contain a secret: true if the run has a cluster file and knows a secret that is not trivially
+/// short. Such nodes inherit the environment, and receive the client's credentials. The bundled store logs none.
 fn logs_may_hold_secrets(spec: &TestSpec) -> bool {
     let Some(file) = spec.target.cluster() else { return false };
 
@@ -75,7 +75,8 @@ fn options(spec: &TestSpec) -> Map<String, Value> {
     options.iter().map(|(name, value)| (name.clone(), stored(name, value))).collect()
 }
 
-/// The values that depend on the target or on other options, and those that a watch chooses for each window.
+/// The effective values, by long option name, of the options that depend on the target or on other options, and of those that a
+/// watch chooses for each window.
 fn resolved(spec: &TestSpec) -> Vec<(&'static str, Value)> {
     let store = spec.target.store();
     let catch_up = spec.deadlines.catch_up;
@@ -127,7 +128,7 @@ pub(crate) fn arguments() -> Vec<String> {
     without_output(&storable(&given.collect::<Vec<_>>()))
 }
 
-/// These arguments without their secrets.
+/// These command-line arguments with their secrets removed, so that they may be stored.
 pub(crate) fn storable(arguments: &[String]) -> Vec<String> {
     let mut kept = Vec::new();
     let mut option = "";
@@ -138,7 +139,8 @@ pub(crate) fn storable(arguments: &[String]) -> Vec<String> {
     kept
 }
 
-/// The arguments of a test that was not started by `growler test`, as a person would type them.
+/// Rebuilds the command-line arguments from the options, for a test that was not started by `growler test`. Secrets and output
+/// options are left out, and `--name=value` becomes two words, as a person would type it.
 fn derived_command(spec: &TestSpec) -> Vec<String> {
     let split = |word: &String| match word.split_once('=') {
         Some((name, value)) if !value.starts_with('-') => vec![name.to_owned(), value.to_owned()],
@@ -147,7 +149,7 @@ fn derived_command(spec: &TestSpec) -> Vec<String> {
     without_output(&storable(&spec.options.arguments().words())).iter().flat_map(split).collect()
 }
 
-/// The arguments that run this test again: those that were given, and the seed.
+/// The arguments that run this test again: those that were given, plus `--seed` and any `--spare-nodes` if they are missing.
 fn command(spec: &TestSpec) -> Vec<String> {
     let mut given = spec.typed_command.clone().unwrap_or_else(|| derived_command(spec));
     // Pin the spare nodes: a shrunk plan may still name them after losing the fault that adds them by default.

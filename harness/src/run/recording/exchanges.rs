@@ -25,7 +25,8 @@ impl ExchangeRecorder {
         Self { log: Arc::new(ExchangeLog::create(directory)), clock, observer: None, unobserved: None }
     }
 
-    /// What the history keeps of one operation's exchanges.
+    /// Converts one operation's exchanges into the API calls that the history stores with it. `None` if the workload is not yet
+    /// known, there is nothing to store, or the first request contains the text `unobserved`.
     pub(crate) fn observe(&self, exchanges: &mut [Exchange]) -> Option<Observation> {
         let has = |text| str::from_utf8(&exchanges.first()?.request).ok().map(|body| body.contains(text));
         if self.unobserved.and_then(has) == Some(true) {

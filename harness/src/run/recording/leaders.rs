@@ -29,7 +29,7 @@ use crate::target::{Claims, LeaderProbe};
 const MISSES_MAX: u32 = 3;
 const STATE_EVERY: Duration = Duration::from_millis(100);
 
-/// Probes the nodes until it is stopped or dropped.
+/// The tasks that poll each node for the partitions that it claims to lead. They run until this is stopped or dropped.
 pub(crate) struct LeaderSampler {
     tasks: JoinSet<()>,
     record: Arc<Mutex<Record>>,
@@ -44,7 +44,7 @@ impl LeaderSampler {
         Self { tasks, record }
     }
 
-    /// Ends the probes that are under way. Returns a note if the file could not be written.
+    /// Stops sampling, and cancels the probes that are under way. Returns a note if `leaders.jsonl` could not be written.
     pub(crate) async fn stop(mut self) -> Option<String> {
         self.tasks.shutdown().await;
         self.record.lock().file.note()
@@ -96,7 +96,8 @@ async fn until(holds: impl Fn() -> bool) {
     }
 }
 
-/// Probes a running node, for as long as it is polled.
+/// Probes a running node at the probe's interval, and stores its claims in `record`. It drops them after `MISSES_MAX` probes in
+/// a row without a response. Never returns.
 async fn poll(probe: &LeaderProbe, record: &Mutex<Record>) {
     let mut misses = 0;
     loop {

@@ -5,7 +5,7 @@ use std::io;
 use std::os::unix::fs::FileExt;
 use std::path::PathBuf;
 
-/// A file that is created with its first line. The first error ends it, and becomes a note.
+/// A file that is created with its first line. After the first error, nothing more is written, and `note` reports the error.
 pub(crate) struct LineFile {
     path: PathBuf,
     file: Option<File>,
@@ -31,7 +31,7 @@ impl LineFile {
         }
     }
 
-    /// Why the file is incomplete, if it is.
+    /// A note for the report with the error that left the file incomplete, if there was one.
     pub(crate) fn note(&self) -> Option<String> {
         let error = self.error.as_ref()?;
         Some(format!("cannot write {}, so the report lacks some detail: {error}", self.path.display()))

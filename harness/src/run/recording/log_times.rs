@@ -17,7 +17,7 @@ const POLL_NS: u64 = 10_000_000;
 /// that never stops logging, it is 80 ms after an hour, and the file stays below 10 MB in a day.
 const LINES_PER_DOUBLING: u64 = 50_000;
 
-/// Watches the logs until it is stopped or dropped.
+/// The thread that polls the length of each node's log and writes `node.times`. It runs until this is stopped or dropped.
 pub(crate) struct LogTimes {
     stop: Sender<()>,
     /// A thread, since a busy runtime would make the times late.

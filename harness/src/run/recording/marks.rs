@@ -26,7 +26,7 @@ use crate::platform::with_socket;
 
 const SOCKET: &str = "marks.sock";
 
-/// The event that ends an annotation.
+/// The function name of the history event that ends an annotation.
 const END_TOLD: &str = "end-told";
 
 /// How long either side may take to send its line.
@@ -65,7 +65,8 @@ struct Annotations {
 }
 
 impl Marks {
-    /// Listens in a run's directory. Annotations take their indexes in the plan from `next_index`.
+    /// Opens the socket in the run's directory `folder`, and spawns a task that records each annotation that arrives there.
+    /// Annotations take their indexes in the fault plan from `next_index`.
     pub(crate) fn listen(
         folder: &Path,
         recorder: Recorder,
@@ -122,7 +123,8 @@ impl Annotations {
         write.write_all(format!("{answer}\n").as_bytes()).await
     }
 
-    /// Records an annotation in the history.
+    /// Records an annotation in the history, and keeps it as a fault for the plan. Fails if it ends an interval that is not
+    /// open, or is a beginning or a moment with the text of an open interval.
     fn record(&self, Mark { text, part }: &Mark) -> anyhow::Result<()> {
         let (now, mut annotations) = (self.clock.now_ns(), self.annotations.lock());
         let is_open = |fault: &PlannedFault| fault.actual.is_none() && text_of(fault) == *text;
@@ -166,7 +168,8 @@ impl Annotations {
     }
 }
 
-/// Sends an annotation to the active run in this directory.
+/// Sends an annotation to the active run in this directory, and waits until that has recorded it. Fails if the text is empty or
+/// too long, no run is active there, or the run rejects it.
 pub(crate) fn tell(folder: &Path, mark: &Mark) -> anyhow::Result<()> {
     if mark.text.trim().is_empty() {
         bail!("the text is empty; for example: growler mark \"failover by hand\"");

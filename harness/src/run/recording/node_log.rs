@@ -38,7 +38,7 @@ impl NodeLog {
         events.into_iter().for_each(|event| self.append(event));
     }
 
-    /// Passes the events so far to a function, which must not append any.
+    /// Calls `reader` with the events so far, and returns its result. The log is locked meanwhile, so `reader` must not use it.
     pub(crate) fn read<T>(&self, reader: impl FnOnce(&[NodeEvent]) -> T) -> T {
         reader(&self.0.lock().events)
     }
@@ -53,7 +53,7 @@ impl NodeLog {
         rounds.collect()
     }
 
-    /// Why the file is incomplete, if it is.
+    /// A note for the report with the error that left `node-events.jsonl` incomplete, if there was one.
     pub(crate) fn note(&self) -> Option<String> {
         self.0.lock().file.note()
     }

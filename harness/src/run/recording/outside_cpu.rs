@@ -24,7 +24,7 @@ const INTERVAL: Duration = Duration::from_millis(500);
 /// After each this many busy periods, the gap across which two are merged doubles. That bounds the size of `test.json`.
 const PERIODS_PER_DOUBLING: usize = 500;
 
-/// Samples until it is stopped or dropped.
+/// The thread that samples how much CPU other processes take. It runs until this is stopped or dropped.
 pub(crate) struct CpuSampler {
     stop: Sender<()>,
     /// A thread, since a busy runtime would make the samples late.
@@ -71,7 +71,8 @@ fn sample(ports: &Ports, clock: RunClock, stopped: &Receiver<()>) -> OutsideCpu 
     measured
 }
 
-/// Adds the next interval. If the machine was busy, `taken` is the fraction of the CPU that other processes took.
+/// Adds a sampled interval to `measured`. If the machine was busy, `taken` is the fraction of the CPU that other processes took,
+/// and the interval extends the last busy period, if that is close enough, or else begins a new one.
 fn record(measured: &mut OutsideCpu, [start_ns, end_ns]: [u64; 2], taken: Option<f64>) {
     let length_ns = end_ns - start_ns;
     measured.measured_ns += length_ns;

@@ -26,8 +26,8 @@ impl LeaderSearch {
         Ok(Self { creator: clients.client(0)?, writer: clients.client(0)? })
     }
 
-    /// Tries each node once, until one creates the canary's table. Returns `None` if one does, or else the rejections by node
-    /// index.
+    /// Tries each node once, until one creates the canary's table. Returns `None` if one does, or else each node's error message
+    /// by node index.
     pub(super) async fn create_table(
         &self,
         canary: &Canary,

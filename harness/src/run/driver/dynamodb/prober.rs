@@ -1,6 +1,7 @@
 //! The health probes of a watch. They distinguish an outage from a stray failure, and detect its end, at any rate of the load.
 //!
-//! They use the load's table, because throttling and permissions apply to single tables.
+//! A *watch* (`growler watch`) tests a system that stays up. Its probes use the load's table, because throttling and permissions
+//! apply to single tables.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -27,7 +28,7 @@ const KEY: &str = "probe";
 pub(crate) struct Prober {
     health: Arc<Health>,
     pub(super) canary: Arc<Canary>,
-    /// It avoids no endpoint, but follows a leader.
+    /// Sends the probes. It also reaches endpoints that the load avoids, but follows the leader if there is one.
     client: Arc<Client>,
     read: Service,
     /// False until the first set-up has made the table.
@@ -55,18 +56,19 @@ impl Prober {
         self.has_begun.store(true, Ordering::Relaxed);
     }
 
-    /// Sets the pause so that, during an outage, probes are sent no faster than a load of this rate.
+    /// Sets the pause between probes during an outage to the interval of a load of `rate` operations per second, clamped to
+    /// `RETRY..=RETRY_MAX`. `None`, an unlimited rate, gives `RETRY`.
     pub(crate) fn follow_rate(&self, rate: Option<f64>) {
         let seconds = rate.map_or(0.0, f64::recip).clamp(RETRY.as_secs_f64(), RETRY_MAX.as_secs_f64());
         *self.pause.lock() = Duration::from_secs_f64(seconds);
     }
 
-    /// How long to wait after a failed probe.
+    /// How long to wait after a failed probe: the pause that `follow_rate` set if `node` is down for `access`, or else `RETRY`.
     pub(super) fn pause(&self, node: usize, access: Access) -> Duration {
         if self.health.is_down(node, access) { *self.pause.lock() } else { RETRY }
     }
 
-    /// The reads and the writes that were served since the last call.
+    /// The numbers of probes that succeeded since the last call, as `[reads, writes]`.
     pub(crate) fn take_served(&self) -> [u64; 2] {
         self.served.each_ref().map(|count| count.swap(0, Ordering::Relaxed))
     }

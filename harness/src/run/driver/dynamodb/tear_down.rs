@@ -14,7 +14,8 @@ use crate::spec::Endpoints;
 pub(super) const TEAR_DOWN: Duration = Duration::from_secs(45);
 
 impl DynamoDb {
-    /// Removes the tables, and returns notes on what is left. A table that remains is not a finding against the system.
+    /// Removes the run's tables, or its items from an existing table, unless the system ends with the run. Returns notes on what
+    /// is left and on a long wait for tables. A table that remains is not an anomaly of the system.
     pub(super) async fn remove_tables(&self) -> Vec<Note> {
         let Self { tracker, workload, canary, client, prefix, .. } = self;
         let mut notes = Vec::new();
@@ -74,7 +75,7 @@ pub(super) fn to_clean(endpoints: &Endpoints, leader: Option<usize>) -> Vec<Stri
 const NAMED_MAX: usize = 3;
 
 /// Describes the tables that were left behind, and the errors that caused it. Each of `remaining` is a table's name and
-/// whether it is known to exist. `None` if there are none.
+/// whether it is known to exist. `None` if `remaining` is empty.
 fn tables_left(remaining: &[(String, bool)], errors: &[String]) -> Option<String> {
     let names = |certain: bool| {
         let these = remaining.iter().filter(|(_, exists)| *exists == certain);

@@ -47,12 +47,13 @@ pub(crate) struct Tenancy {
     client: Arc<Client>,
     leader: Option<Arc<Leader>>,
     search: LeaderSearch,
-    /// Empty until the first set-up has succeeded.
+    /// The canary's probe keys, as `(key, partition)`. Empty until the first set-up has succeeded.
     probe_keys: Mutex<Vec<(String, String)>>,
-    /// False after a failure, since the tables may be gone.
+    /// Whether the tables are believed to exist. False after a failure, since they may be gone.
     pub(super) has_tables: AtomicBool,
     /// The workloads of earlier windows whose keys are still to be deleted.
     backlog: Mutex<VecDeque<Arc<dyn Workload>>>,
+    /// The task that writes the watch's heartbeat.
     marks: Mutex<JoinSet<()>>,
 }
 
@@ -105,16 +106,18 @@ impl Tenancy {
         })
     }
 
-    /// Where a window's items go. No other window has its prefix, so a late write cannot reach another window.
+    /// Where the items of the window with this number go: the shared table, and a key prefix that no other window has, so that
+    /// a late write cannot reach another window.
     pub(super) fn tables_of(&self, window: u64) -> Tables {
         let prefix = format!("{}w{window}-", self.tables.prefix);
         Tables { prefix, existing: Some(self.table.name().to_owned()) }
     }
 
-    /// Prepares a window: waits up to `patience` until each endpoint serves writes or is avoided, and creates missing
-    /// tables. `client` is then steered to the endpoints that serve. The first window does not wait.
+    /// Prepares a window, after finding the leader if one is needed and unknown. The first window creates the tables, and starts
+    /// the heartbeat and the health probes. A later one waits up to `patience` until each endpoint serves writes or is avoided,
+    /// keeps `client` away from the avoided ones, and creates missing tables.
     ///
-    /// Returns the canary's keys, and a note if the shared table was missing.
+    /// Returns the canary's probe keys as `(key, partition)`, and a note if the shared table was missing.
     pub(super) async fn reach(
         &self,
         client: &Client,
@@ -161,7 +164,8 @@ impl Tenancy {
         }
     }
 
-    /// Waits up to `patience` until every endpoint in use serves a write. Returns true if a probe finds the table missing.
+    /// Waits up to `patience` until every endpoint that is not avoided serves a write. Returns true, at once, if a probe finds
+    /// the table missing, and false otherwise, also when `patience` runs out.
     async fn await_writes(&self, patience: Duration) -> bool {
         let (began, mut waiting) = (Instant::now(), Vec::from_iter(0..self.health.endpoints()));
         loop {
@@ -185,7 +189,7 @@ impl Tenancy {
         }
     }
 
-    /// Keeps this client, and the heartbeats, away from the avoided endpoints.
+    /// Keeps `client` and the watch's own client away from the avoided endpoints. Does nothing if the clients follow a leader.
     pub(super) fn steer(&self, client: &Client) {
         // With a leader, the clients already follow it.
         if self.leader.is_some() {
@@ -197,7 +201,8 @@ impl Tenancy {
         self.client.avoid(&avoided);
     }
 
-    /// Awaits `work`, and meanwhile probes the endpoints in turn. `work` retries by itself, which would otherwise hide an outage.
+    /// Awaits `work`. Meanwhile it sends write probes to the endpoints in turn, and keeps `client` away from the avoided ones.
+    /// `work` retries by itself, which would otherwise hide an outage.
     pub(super) async fn probed<T>(self: &Arc<Self>, client: &Client, work: impl Future<Output = T>) -> T {
         let (mut work, mut probes, mut node) = (std::pin::pin!(work), JoinSet::new(), 0);
         loop {
@@ -214,7 +219,7 @@ impl Tenancy {
         }
     }
 
-    /// Probes reads and writes at each endpoint in use, to learn whether an outage is behind a failure.
+    /// Probes reads and writes at each endpoint that is not avoided, so that `health` learns whether there is an outage.
     pub(super) async fn survey(&self) {
         let avoided = self.health.avoided();
         let used = (0..self.health.endpoints()).filter(|node| !avoided.contains(node));
@@ -236,7 +241,8 @@ impl Tenancy {
         Ok(())
     }
 
-    /// Queues a window's keys for deletion. Returns a note if the queue was full, and the oldest window's keys were given up.
+    /// Queues the keys of a finished window's workload for deletion. If the queue was full, leaves the oldest window's keys in
+    /// the table and returns a note on that.
     pub(super) fn retire(&self, workload: Arc<dyn Workload>) -> Option<String> {
         let mut backlog = self.backlog.lock();
         backlog.push_back(workload);
@@ -246,7 +252,8 @@ impl Tenancy {
         })
     }
 
-    /// Deletes all keys that are no longer in use. After an error, the next call tries the rest again.
+    /// Deletes the queued keys of earlier windows, and the registers that are no longer carried. After an error, the next call
+    /// tries the rest again.
     pub(super) async fn sweep(&self, client: &Client) -> Result<(), SetUpError> {
         loop {
             let Some(workload) = self.backlog.lock().front().cloned() else { break };
@@ -259,7 +266,8 @@ impl Tenancy {
         Ok(())
     }
 
-    /// Removes everything from a system that outlives the watch. Returns what is left, and how to remove it.
+    /// Stops the heartbeat, and removes the watch's tables or items if the system outlives the watch. If the removal fails,
+    /// returns a message that says what is left and how to remove it.
     pub(crate) async fn vacate(&self, spec: &TestSpec, interrupt: &Interrupt) -> Option<String> {
         let mut marks = std::mem::take(&mut *self.marks.lock());
         marks.shutdown().await;

@@ -215,8 +215,8 @@ fn access(op: &Invocation) -> Access {
     if readers::only_reads(op) { Access::Read } else { Access::Write }
 }
 
-/// The error of a failed operation, if it counts against the endpoint. Growler's own spending caps, and conflicts
-/// between the load's transactions, do not.
+/// The error text of a failed operation, if it counts as unavailability of the endpoint. `None` for an error from growler's own
+/// spending caps, or from a conflict or a failed condition in the load's transactions.
 fn unavailability(completion: &Completion) -> Option<String> {
     let error = completion.error.as_ref();
     let parts =

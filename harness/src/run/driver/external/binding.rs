@@ -67,7 +67,7 @@ impl Criteria for ExternalWorkload {
     }
 }
 
-/// The workload of a custom model.
+/// A workload whose functions, arguments and checks come from a model that the user supplies.
 pub(super) struct CustomWorkload {
     pub(super) model: CustomModel,
     pub(super) shape: Shape,

@@ -1,7 +1,8 @@
 //! One external client of one node, across its restarts: the handshake, calls, and the handling of protocol violations.
 //!
 //! An *external client* is a program of the user's that sends the workload's operations. A *call* is one request to that program.
-//! The *launcher* holds what all clients of a run share, such as their time limits.
+//! The *launcher* holds what all clients of a run share, such as their time limits. A *linked* client is Rust code in this
+//! program instead of a process.
 //!
 //! A `fail` whose error begins with `conflict` counts as served in the availability and latency figures.
 
@@ -28,7 +29,7 @@ const BACK_OFF: (Duration, Duration) = (Duration::from_millis(100), Duration::fr
 /// The most characters of an invalid line that a message quotes.
 const QUOTED: usize = 120;
 
-/// Why a call has no reply.
+/// A kind of failure of the client itself, which leaves a call without a usable reply.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Trouble {
     /// The client violated the protocol after the call was sent, so the outcome is unknown.
@@ -107,7 +108,7 @@ impl Launcher {
     }
 }
 
-/// A client of one node: a process, or Rust code that is *linked* into this program. A process lives from
+/// A client of one node: a process, or a linked client. A process lives from
 /// [`Client::start`] until it violates the protocol or a call is cancelled.
 pub(super) struct Client {
     launcher: Arc<Launcher>,
@@ -157,7 +158,8 @@ impl Client {
         self.process.is_some() || self.linked.is_some()
     }
 
-    /// Starts a process after the back-off, unless one is running.
+    /// Waits for the end of the back-off, starts a process and completes its handshake. Does nothing if one is running or the
+    /// client is linked.
     pub(super) async fn start(&mut self) -> Result<(), ClientError> {
         let launcher = Arc::clone(&self.launcher);
         let (UserClient::Command(command), None) = (&launcher.source, &self.process) else { return Ok(()) };
@@ -245,7 +247,8 @@ impl Client {
         })
     }
 
-    /// Sends a call to the client's process, and starts one first if there is none.
+    /// Sends a call to the client's process, and starts one first if there is none. Kills the process if it violates the
+    /// protocol, which includes not responding `within` this time.
     async fn call_process(&mut self, call: &Call, within: Duration) -> Result<Reply, ClientError> {
         self.start().await?;
         // The process is moved out of `self` during the call, so that cancelling the call drops and kills it.
@@ -268,7 +271,8 @@ impl Client {
         Ok(reply)
     }
 
-    /// Parses the response to the last call, or says how it broke the protocol.
+    /// Parses `line`, the response to the last call, and updates the client's session from it. An error holds the kind of
+    /// protocol violation and its description.
     fn accept(&mut self, call: &Call, line: &[u8]) -> Result<Reply, (Breach, String)> {
         let reply = call.reply(self.last_id, line).map_err(|why| self.reject(call, line, &why))?;
 
@@ -287,7 +291,7 @@ impl Client {
         (breach(call, self.last_id, line), format!("sent {} ({why})", self.quote(line)))
     }
 
-    /// Ends its process or connection.
+    /// Ends the client's process, or a linked client's connection.
     pub(super) async fn close(&mut self) {
         self.linked.iter_mut().for_each(LinkedConnection::close);
         if let Some(process) = self.process.take() {
@@ -309,7 +313,8 @@ impl Client {
         format!("`{}`", text.chars().take(QUOTED).collect::<String>())
     }
 
-    /// Counts and logs a trouble, and begins the back-off.
+    /// Counts and logs a failure of the client, begins the back-off before its next start, and returns the error. `what` is
+    /// phrased to follow "the client".
     fn failed(&mut self, trouble: Trouble, what: String) -> ClientError {
         self.rests_until = Instant::now() + self.back_off;
         self.back_off = (self.back_off * 2).min(BACK_OFF.1);

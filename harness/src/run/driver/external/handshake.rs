@@ -13,10 +13,11 @@ use super::log::{DIRECTORY, Log};
 use super::process::{Breach, Process};
 use crate::spec::{CUSTOM, ClientCommand, ClusterFile, PROPOSE, Secrets};
 
-/// The client's own timeout, as in a test with default options.
+/// The request timeout that the client is given, as in a test with default options.
 const TIMEOUT_MS: u64 = 2_000;
 
-/// Starts the client for the first node. Returns the workloads whose functions it offers, or why it did not become ready.
+/// Starts the client `command` for the first node. Returns the names of the workloads whose functions it offers, or why it did
+/// not become ready. If it exits, it is started again for the next workload. Its standard error is logged under `logs`.
 pub(crate) async fn try_client(
     file: &ClusterFile,
     command: &str,

@@ -36,8 +36,9 @@ impl Hindrances {
         self.by_node.get(&node).is_some_and(|client| overlaps(&client.failures, period))
     }
 
-    /// Whether client failures in `period` may explain a missed probe of the whole cluster. Those at the entry node always may.
-    /// Those at a follower may only if its client never replied, since that follower could be the new leader.
+    /// Whether client failures in `period`, in whole seconds since the run began, may explain a missed probe of the whole
+    /// cluster. Those at the entry node always may. Those at a follower may only if its client never replied in `period`, since
+    /// that follower could be the new leader.
     pub(super) fn affect_cluster(&self, period: &RangeInclusive<u64>) -> bool {
         overlaps(&self.at_entry, period)
             || self

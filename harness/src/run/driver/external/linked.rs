@@ -26,7 +26,9 @@ impl LinkedConnection {
         Self { client, node, open: None }
     }
 
-    /// Sends one call, without a retry. An operation may take `timeout`, and `set-up` or `tear-down` may take `patience`.
+    /// Sends one call, without a retry, and connects first if necessary. An operation may take `timeout`, and `set-up` or
+    /// `tear-down` may take `patience`. A failure to connect is a `Reply::Fail`. A later error or timeout is a `Reply::Info`, and
+    /// closes the connection.
     ///
     /// # Errors
     /// A bug in the client, phrased to follow "the client": a panic, or a false condition reported as a success.

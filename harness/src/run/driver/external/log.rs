@@ -18,7 +18,8 @@ use crate::spec::Secrets;
 pub(super) const DIRECTORY: &str = "clients";
 /// The size limit of one log, in bytes.
 const LARGEST: usize = 256 * 1024;
-/// Bytes that are read of one line. Half of them are kept, so that the cut does not split a secret before it is redacted.
+/// The most bytes that are read of one line. Half as many characters are kept, so that the cut does not split a secret before
+/// it is redacted.
 const LONGEST_LINE: usize = 8 * 1024;
 /// How many of the last lines a message quotes, and how many characters of each.
 const TAIL: (usize, usize) = (5, 200);
@@ -93,7 +94,8 @@ impl Log {
         file.write_all(format!("{line}\n").as_bytes())
     }
 
-    /// The last lines of the latest process, as the end of a sentence.
+    /// A clause for an error message that quotes the last lines of the latest process's standard error, or says that it was
+    /// empty.
     pub(super) fn tail(&self) -> String {
         let name = self.path.file_name().unwrap_or_default().to_string_lossy();
         match Vec::from(self.state.lock().tail.clone()).join(" | ") {

@@ -47,7 +47,8 @@ impl Pool {
         client
     }
 
-    /// A client of `node`: an idle and running one, or else the first to become idle.
+    /// Locks a worker's client of `node`: an idle and running one, or else the first busy one to become idle, or else one that
+    /// is not running. If no worker has a client there, it uses the client of the node's probes.
     async fn borrow(&self, node: usize) -> OwnedMutexGuard<Client> {
         let of_node = |(at, client): &(usize, Weak<_>)| client.upgrade().filter(|_| *at == node);
         let mut clients: Vec<Shared> = self.workers.lock().iter().filter_map(of_node).collect();
@@ -71,7 +72,7 @@ impl Pool {
 pub(super) struct Worker {
     pool: Arc<Pool>,
     home: usize,
-    /// By node.
+    /// The worker's own clients, by node index.
     clients: BTreeMap<usize, Shared>,
     route: Route,
     /// The session of its last call, which may be that of a borrowed client.
@@ -103,7 +104,8 @@ impl Worker {
     }
 }
 
-/// The nodes at which a worker needs a client of its own now.
+/// The indexes of the nodes at which a worker needs a client of its own now: the node that `route` sends its requests to, such
+/// as the leader, and also `home` if every node must serve strong reads.
 pub(super) fn nodes_in_use(route: &Route, home: usize) -> Vec<usize> {
     let entry = route.entry(home);
     let reads_at_home = entry != home && route.is_owed_by_each_node(Service::StrongRead);

@@ -57,7 +57,8 @@ impl Process {
         })
     }
 
-    /// Sends a line and reads the response. After an error, the process must not be used again.
+    /// Sends the line `request`, and returns the line that the client responds with. An error holds the kind of protocol
+    /// violation, and a description that is phrased to follow "the client". After an error, the process must not be used again.
     pub(super) async fn exchange(
         &mut self,
         request: &str,
@@ -84,14 +85,14 @@ impl Process {
         }
     }
 
-    /// Closes its input, which asks it to exit, and kills what is left after a moment.
+    /// Closes the client's standard input, which asks it to exit. Waits up to `GRACE` for that, then kills what is left.
     pub(super) async fn close(mut self) {
         self.stdin = None;
         let _ = timeout(GRACE, self.child.wait()).await;
         self.kill().await;
     }
 
-    /// Kills its processes, and waits for the rest of its log.
+    /// Kills the client's processes, and waits up to `GRACE` for the rest of its standard error to be logged.
     pub(super) async fn kill(mut self) {
         if let Some(supervisor) = self.supervisor.take() {
             supervisor.stop().await;

@@ -50,7 +50,8 @@ impl RequestFaults {
     }
 }
 
-/// Where connections to a node go: to its link's proxy, if it has one, so that network faults apply too.
+/// The `host:port` that connections to a node go to: the proxy that injects its network faults if it has one, or else that of
+/// its URL. `None` if the URL has no host or port.
 fn address(endpoint: &Endpoint) -> Option<String> {
     if let Some(link) = endpoint.connect_to {
         return Some(link.to_string());

@@ -43,7 +43,8 @@ impl Sessions {
         Session { id: Value::Null, number: self.count.fetch_add(1, Ordering::Relaxed) }
     }
 
-    /// Updates `current` from the response to an operation.
+    /// Replaces `current` with a new session if `line`, the response to an operation, names another session ID. `is_ok` says
+    /// whether that response is an `ok`.
     ///
     /// # Errors
     /// The response is malformed, or only some `ok` responses have a `session`. An unnoticed change of session would

@@ -9,7 +9,7 @@ use std::path::Path;
 use super::processes::Processes;
 use super::quota::Quota;
 
-/// The kernel's `USER_HZ`.
+/// The clock ticks per second in which `/proc` gives CPU times: the kernel's `USER_HZ`.
 const TICKS_PER_SECOND: f64 = 100.0;
 
 /// The machine is busy while other processes take this fraction of the CPU, and little is idle.
@@ -26,7 +26,7 @@ pub(super) struct CpuTimes {
     quota: Option<Quota>,
 }
 
-/// The sums over the cores that this process may use, in clock ticks.
+/// The number of cores that this process may use, and the sums of their CPU times in clock ticks.
 #[derive(Default)]
 struct Cores {
     count: u32,
@@ -90,7 +90,8 @@ impl Cores {
     }
 }
 
-/// The cores of a list such as `0-3,8`.
+/// Parses the numbers of the cores that this process may use from `status`, the content of `/proc/self/status`. `None` if its
+/// `Cpus_allowed_list`, such as `0-3,8`, is missing or malformed.
 fn allowed_cores(status: &[u8]) -> Option<BTreeSet<u32>> {
     let status = String::from_utf8_lossy(status);
     let list = status.lines().find_map(|line| line.strip_prefix("Cpus_allowed_list:"))?;

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-/// The tightest quota, and the use of the cgroup that has it.
+/// A cgroup's CPU quota, as a number of cores, and the CPU time that the cgroup has used so far.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub(super) struct Quota {
     pub(super) cores: f64,

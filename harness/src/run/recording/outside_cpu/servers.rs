@@ -39,7 +39,8 @@ impl Search {
         &self.found
     }
 
-    /// Returns the result of [`Ports::servers`], and searches again only if the cached one is out of date.
+    /// The IDs of the servers' processes, or `None` if they cannot all be identified. It calls [`Ports::servers`] only if the
+    /// cached result is out of date at `now`, the time since the run began.
     pub(super) fn servers(
         &mut self,
         ports: &Ports,
@@ -89,7 +90,8 @@ impl Ports {
         Some(Self { numbers, is_foreign })
     }
 
-    /// The IDs of the servers' processes. `None` if some of the nodes' work may be done by processes that cannot be identified.
+    /// The IDs of the servers' processes that do not descend from growler, found through `proc` under `root`. `None` if some
+    /// of the nodes' work may be done by processes that cannot be identified.
     pub(super) fn servers(&self, root: &Path, processes: &Processes) -> Option<BTreeSet<u32>> {
         let mut servers = BTreeSet::new();
         if self.numbers.is_empty() {
