@@ -92,7 +92,7 @@ pub(crate) fn built_in(name: &str) -> Option<&'static Descriptor> {
     MODELS.iter().find(|model| model.name == name)
 }
 
-/// The descriptor of any model. A name that is not built in is that of a custom model.
+/// The descriptor of the built-in model `name`, or else the one descriptor that all custom models share.
 pub(crate) fn descriptor_of(name: &str) -> &'static Descriptor {
     built_in(name).unwrap_or(&descriptor::CUSTOM)
 }
@@ -102,14 +102,14 @@ pub(crate) fn is_auxiliary(function: &str) -> bool {
     matches!(function, REPLICA_READ | INDEX_READ | INDEX_STATUS)
 }
 
-/// One model, as `growler list models` shows it.
+/// The name, description and functions of one built-in model, as `growler list models` shows them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 pub struct Info {
     /// Its name after `--model`.
     pub name: &'static str,
     /// The object and its functions, in one line.
     pub about: &'static str,
-    /// The functions in its histories, except `replica-read`.
+    /// The functions in its histories, except those that inspect a replica or an index.
     pub functions: &'static [&'static str],
     /// Whether this version has a check for it.
     pub checked: bool,

@@ -28,7 +28,7 @@ use crate::provenance::{ObjectKind, Provenance};
 use crate::transactions::{self, Within};
 use crate::verdict::Check;
 
-/// One promise, as `growler list promises` shows it.
+/// The name and description of one promise, as `growler list promises` shows them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 pub struct Info {
     /// Its name after `--promise`.
@@ -168,7 +168,8 @@ const BETWEEN: &[(&str, &str, &[&str])] = &[
     ("read-atomic", "serializable", &["update-serializable", "PL-3U"]),
 ];
 
-/// Growler's name for a promise that may be written as in Elle. Other names are returned unchanged.
+/// Growler's name for a promise that may be written as in Elle, in any letter case. A leading `:` is removed; otherwise, other
+/// names are returned unchanged, even unknown ones.
 ///
 /// # Errors
 ///
@@ -224,9 +225,9 @@ pub fn checks_for(model: &str, promise: &str) -> Result<Vec<Box<dyn Check>>, Pro
     checks_on_terms(model, promise, &Terms::default())
 }
 
-/// Whether staleness is defined for this model's reads. It is not for a set: each element is a separate item, and
-/// `set-full` reports how long each was missing. Global tables and restores have their own bounds. True for an unknown
-/// model, which [`checks_on_terms`] rejects.
+/// Whether the model of this name accepts `--max-staleness`. Sets, logs, locks with leases, unique ids, global tables and
+/// restores do not: they have no reads, or their own measure of lag. True for an unknown model, which [`checks_on_terms`]
+/// rejects.
 #[must_use]
 pub fn can_be_stale(model: &str) -> bool {
     descriptor::instead_of_staleness(model).is_none()
@@ -239,7 +240,7 @@ pub struct Terms {
     pub rules: Rules,
     /// The limit on a read's staleness (`--max-staleness`). If none, no limit is enforced.
     pub max_staleness: Option<Duration>,
-    /// How much each side of a partition must serve (`--min-availability`). A floor of 0 measures only.
+    /// The fraction of requests that each side of a partition must serve (`--min-availability`). 0 only measures it.
     pub floor: Option<Floor>,
 }
 
@@ -260,12 +261,13 @@ pub(crate) fn requires_current_reads(model: &str, promise: &str) -> bool {
     constrains_final_state(model, promise) && !reads_may_lag(promise)
 }
 
-/// Whether a promise lets one node lag behind the others.
+/// Whether the promise lets one node lag behind the others: `eventual`, `sessions`, `causal` and `append-only` do.
 pub(crate) fn reads_may_lag(promise: &str) -> bool {
     matches!(promise, "eventual" | "sessions" | "causal" | "append-only")
 }
 
-/// The checks of a model against a promise, under these terms.
+/// The checks of the built-in `model` against `promise`, given the store's properties and the extra requirements in `terms`.
+/// Besides the model's own checks, they include those of provenance, staleness and availability where these apply.
 ///
 /// # Errors
 ///
@@ -309,8 +311,8 @@ fn provenance(model: &Descriptor) -> Option<Box<dyn Check>> {
     model.provenance.map(|kind| Box::new(Provenance::new(kind)) as Box<dyn Check>)
 }
 
-/// The checks of `eventual`, `sessions` and `causal`, each of which includes the one before. Availability is always
-/// measured, and so is staleness where it is defined.
+/// The checks of a replicated `model` under `promise`, which is `eventual`, `sessions` or `causal`. Each includes the checks of
+/// the one before. Availability is always measured, and so is staleness where it is defined.
 fn weak_checks(model: &Descriptor, promise: &str, terms: &Terms) -> Vec<Box<dyn Check>> {
     let rules = terms.rules;
     let is_set = model.replicated == Some(Replicated::Set);

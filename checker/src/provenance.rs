@@ -56,7 +56,8 @@ impl Provenance {
         Self { kind, initial: None }
     }
 
-    /// The check for a bank that started with these balances.
+    /// The provenance check for a bank with these initial balances: no balance that is read may exceed their total, and each
+    /// must be reachable by some of the transfers.
     #[must_use]
     pub fn of_bank(initial: Balances) -> Self {
         Self { kind: ObjectKind::Bank, initial: Some(initial) }
@@ -99,7 +100,7 @@ impl Check for Provenance {
     }
 }
 
-/// The id of each operation's object, and a default `T` for each object.
+/// For each operation, the id of its key; and a table with a default `T` for each such id.
 fn objects<T: Default>(operations: &[Operation<'_>]) -> (Vec<KeyId>, IdVec<KeyId, T>) {
     let mut objects = Objects::default();
     let keys = operations.iter().map(|operation| objects.number(operation.key())).collect();

@@ -97,7 +97,8 @@ pub(crate) fn measure(
     Sensitivity { kinds: tallies(kinds.into(), plan, outcome) }
 }
 
-/// Samples the faults to inject: as many as the plan requests, or fewer if checking them would exceed `plan.operations`.
+/// Samples the faults to inject: `plan.injections` of each kind. Each fault costs as many operations as its key has. If the
+/// total would exceed `plan.operations`, samples proportionally fewer, but at least one of each kind that has a position.
 fn affordable(subjects: &[Subject<'_, '_>], plan: &SensitivityPlan<'_>) -> Vec<SelectedFault> {
     let wanted = picks(subjects, plan.injections, plan.seed);
     let cost: u64 = wanted.iter().map(|pick| subjects[pick.subject].whole.jobs.len() as u64).sum();
@@ -147,7 +148,8 @@ impl<'o, 'h> Subject<'o, 'h> {
         }
     }
 
-    /// A server may show an expired item for any length of time, so a read that misses an expiry is not stale.
+    /// Removes the `stale-read` positions of operations that were called while the item was expired. A server may show an
+    /// expired item for any length of time, so a read that misses an expiry is not stale.
     fn skip_reads_of_expired_items(&mut self) {
         let Self { object, linearization, places, .. } = self;
         let entry_at = |place: Position| linearization.order[place.index()].index();

@@ -89,7 +89,8 @@ fn request(operation: &Operation<'_>, model: &'static str) -> Result<Recorded, V
     })
 }
 
-/// How a request ended, given its completion.
+/// How a request ended: with a response if its completion is `ok`, failed if it is `fail`, and indeterminate if it is `info` or
+/// missing.
 ///
 /// # Errors
 /// If its response does not have DynamoDB's form.

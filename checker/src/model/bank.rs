@@ -85,8 +85,9 @@ fn is_malformed(operation: &Operation<'_>) -> bool {
     operation.f() != OPEN_ACCOUNT && malformed(std::slice::from_ref(operation)).is_some()
 }
 
-/// The call that establishes a bank's initial state: one `read` of the balances in `initial`, or no call if the bank
-/// opens its accounts itself. An error describes what `--initial` should have been.
+/// The call that establishes a bank's initial state: one `read` of the balances in `initial`, or no call if the bank opens its
+/// accounts itself. `events` are that bank's. If `initial` has an object under the bank's key, that object is used. An error
+/// describes what `--initial` should have been.
 fn initial_read(initial: &Value, events: &[&Event]) -> Result<Calls, &'static str> {
     if events.iter().any(|event| event.f == OPEN_ACCOUNT) {
         return Ok(Vec::new());
@@ -112,7 +113,8 @@ fn names(event: &Event, account: &str) -> bool {
     event.value.get(account).is_some() || sides.map(key_name).any(|name| name == account)
 }
 
-/// The balance of each account, from one integer for all accounts or an object with one for each.
+/// An object with each account's initial balance. `initial` is either that object, or one integer for every account that
+/// `events` name. An error describes what `initial` should have been, as when it lacks an account of a transfer.
 fn initial_balances(initial: &Value, events: &[&Event]) -> Result<Value, &'static str> {
     let mut accounts = Map::new();
     for event in events {

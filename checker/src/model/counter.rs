@@ -149,7 +149,8 @@ impl Vocabulary for Counter {
     }
 }
 
-/// The first response whose sum is below the least or above the greatest value that the counter can have had then.
+/// The first response whose sum is below the least or above the greatest value that the counter can have had then, given the
+/// increments and the earlier responses. The result also names the jobs that establish the bound.
 fn violation(jobs: &[Job<CounterOp>]) -> Option<Unexplained> {
     let (observations, floors) = (observations(jobs), [1, -1].map(|sign| Floor::new(jobs, sign)));
     let (mut sweeps, mut ended) = (floors.each_ref().map(Sweep::new), by_end(&observations));

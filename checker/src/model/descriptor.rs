@@ -60,7 +60,7 @@ impl Descriptor {
     }
 }
 
-/// What the operations of a model are.
+/// The family that a model belongs to, which determines what its operations are.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ModelKind {
     /// Functions of built-in objects, such as registers and queues.
@@ -74,7 +74,7 @@ pub enum ModelKind {
 }
 
 impl ModelKind {
-    /// The kind of the model of this name.
+    /// The kind of the model of this name. `Custom` for any name that is not built in.
     #[must_use]
     pub fn of(model: &str) -> Self {
         super::descriptor_of(model).kind
@@ -93,7 +93,7 @@ impl ModelKind {
     }
 }
 
-/// What holds for every custom model. Its functions and its check come from the user.
+/// The descriptor that all user-defined models share. Their functions and checks come from the user.
 pub(super) static CUSTOM: Descriptor = Descriptor {
     name: "custom",
     kind: ModelKind::Custom,
@@ -137,14 +137,14 @@ pub(crate) enum Access {
     Conditional,
 }
 
-/// The values that a function accepts or returns.
+/// A constraint on a function's argument or result: a predicate, and a description of the values that satisfy it.
 pub(crate) struct Shape {
-    /// Their description, for error messages.
+    /// A description of the accepted values, for error messages.
     pub(crate) expected: &'static str,
     pub(crate) fits: fn(&Operation<'_>, &Value) -> bool,
 }
 
-/// The functions and arguments of some operations.
+/// Operations to perform, each as its function's name and its argument.
 pub(crate) type Calls = Vec<(&'static str, Value)>;
 
 /// How objects get an initial value (`--initial`). Errors describe the value that was expected.
@@ -223,7 +223,7 @@ pub(super) const READ: Function = Function { name: "read", access: Access::Read,
 pub(super) const TXN: Function =
     Function { name: TRANSACTION, access: Access::Conditional, argument: ANY, result: ANY };
 
-/// A read of one replica, which returns the whole object.
+/// The function `replica-read`, which returns one replica's copy of the whole object. `result` is the shape of that copy.
 pub(super) const fn replica_read(result: Shape) -> Function {
     Function { name: REPLICA_READ, access: Access::Read, argument: ANY, result }
 }
@@ -234,19 +234,22 @@ pub(super) fn one(check: impl Check + 'static) -> Vec<Box<dyn Check>> {
     vec![Box::new(check)]
 }
 
-/// One call of `f` for each element of a list.
+/// One call of the function `f` for each element of `list`, with the element as its argument. If `list` is not an array, the
+/// error describes what was expected.
 pub(super) fn for_each_element(f: &'static str, list: &Value) -> Result<Calls, &'static str> {
     let elements = list.as_array().ok_or("a list of its elements, such as [1, 2]")?;
     Ok(elements.iter().map(|element| (f, element.clone())).collect())
 }
 
-/// The initial value of one register. `initial` is one value for all registers, or an object with one for each.
+/// The initial value of the register with the key `register`. `initial` is one value for all registers, or an object with one
+/// for each. `None` if that object lacks the key.
 pub(crate) fn initial_value<'v>(register: &Value, initial: &'v Value) -> Option<&'v Value> {
     let Value::Object(by_key) = initial else { return Some(initial) };
     by_key.get(&key_name(register))
 }
 
-/// What to use instead of `--max-staleness`, if staleness is not defined for this model.
+/// Advice for the user if the model of this name rejects `--max-staleness`: why, or what to use instead. `None` if it accepts
+/// the option.
 #[must_use]
 pub fn instead_of_staleness(model: &str) -> Option<&'static str> {
     match super::descriptor_of(model).staleness {

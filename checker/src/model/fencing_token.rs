@@ -28,7 +28,8 @@ fn is_number(value: &Value) -> bool {
     digits.len() >= BIG_INTEGER_DIGITS && digits.bytes().all(|byte| byte.is_ascii_digit())
 }
 
-/// The check of a lock, which also reports the tokens that it could not compare.
+/// Wraps a lock's check, and adds to its report the fencing tokens that cannot be compared: a number makes a valid result
+/// unknown, and other tokens get a note.
 pub(super) struct Fenced<C>(pub(super) C);
 
 impl<C: Check> Check for Fenced<C> {
@@ -49,8 +50,9 @@ impl<C: Check> Check for Fenced<C> {
     }
 }
 
-/// Reports the tokens that are not 64-bit integers. Any other number was meant to be compared, so it prevents a pass. A
-/// token of another type may just name its holder, so it gets only a note.
+/// Adds to `report` the tokens of successful acquires that are not 64-bit integers. Any other number was meant to be compared,
+/// so it makes a valid result unknown. Otherwise they get one note with their count, since they may just name their holders;
+/// the count is also stored in `interim`. Does nothing if all tokens are null.
 fn report_incomparable(history: &History<'_>, report: &mut Report, interim: &Interim<'_>) {
     let grants = history.operations().iter().filter(|op| op.f() == "acquire" && op.outcome() == Outcome::Ok);
     let tokens: Vec<(u64, &Value)> =

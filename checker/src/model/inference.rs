@@ -43,11 +43,13 @@ pub enum InferError {
     },
 }
 
-/// Infers the model of a history from its functions and, for transactions, their steps.
+/// Infers the name of a history's model from its functions. Where several models have those functions, the arguments, results
+/// or transaction steps decide.
 ///
 /// # Errors
 ///
-/// An [`InferError`] where they fit no model, or more than one.
+/// An [`InferError`] if there are no client operations, if they fit no model or more than one, or if a supposed register
+/// returns a list that was never written.
 pub fn infer_model(events: &[Event]) -> Result<&'static str, InferError> {
     // `collect` would sort a million names first.
     let mut functions = BTreeSet::new();
@@ -69,7 +71,7 @@ pub fn infer_model(events: &[Event]) -> Result<&'static str, InferError> {
     }
 }
 
-/// The clients' invocations of operations on objects.
+/// The clients' invocation events, except those that inspect a replica or an index.
 fn calls(events: &[Event]) -> impl Iterator<Item = &Event> {
     events.iter().filter(|event| {
         event.kind == EventType::Invoke

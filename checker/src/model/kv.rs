@@ -137,7 +137,8 @@ impl Vocabulary for Kv {
     }
 }
 
-/// For each job, whether it is an optional append whose text occurs in one of the sorted `gets`.
+/// For each job, whether it is an optional append whose text is non-empty and occurs in one of `gets`, the sorted strings that
+/// were read.
 fn seen_appends(jobs: &[Job<KvOp>], gets: &[String]) -> Vec<bool> {
     fn piece(job: &Job<KvOp>) -> Option<&[u8]> {
         if let (KvOp::Append(more), false) = (&job.op, job.must) { Some(more.as_bytes()) } else { None }

@@ -82,7 +82,7 @@ pub(super) const DESCRIPTOR: Descriptor = Descriptor {
     test_needs: "clients that compete for a lock",
 };
 
-/// The check `leases`.
+/// The check `leases`: no lock has two certain holders at once, and each lock's fencing tokens grow.
 struct Leases;
 
 impl Check for Leases {
@@ -106,7 +106,8 @@ impl Check for Leases {
     }
 }
 
-/// How much of a history the rules apply to.
+/// Counts of the grants that the two rules could be applied to, and of those that they could not. They become the report's
+/// stats and notes.
 #[derive(Default)]
 struct Coverage {
     usage: Usage,
@@ -208,7 +209,9 @@ impl Clock {
         self.times.last().is_some_and(|&time| time > 0)
     }
 
-    /// The first position at which a lease may have expired, if all clocks are right.
+    /// The first position at which a lease of `lease_ms`, counted from the invocation of `acquire`, may have expired if all
+    /// clocks are right. It is past the last event if the lease outlasts the history, and the invocation itself if the history
+    /// has no times.
     fn expiry(&self, acquire: &Operation<'_>, lease_ms: u64) -> usize {
         if !self.has_times() {
             return acquire.call;
@@ -217,7 +220,7 @@ impl Clock {
         self.times.partition_point(|&time| time < deadline)
     }
 
-    /// The first position, from this one on, at which a clock may be wrong.
+    /// The first position, from this one on, at which a clock fault may be active. `usize::MAX` if there is none.
     fn next_skew(&self, position: usize) -> usize {
         let next = self.skewed.partition_point(|period| *period.end() < position);
         self.skewed.get(next).map_or(usize::MAX, |period| position.max(*period.start()))
@@ -289,7 +292,8 @@ fn releases<'h>(operations: &[Operation<'h>]) -> Releases<'h> {
     releases
 }
 
-/// The first release that may end the hold of an acquire.
+/// The earliest-invoked release that may end the hold of `acquire`. It matches the hold's token or client, and did not
+/// definitely complete before `acquire` was invoked.
 fn first_release<'r, 'h>(acquire: &Operation<'h>, releases: &'r Releases<'h>) -> Option<&'r Release> {
     let client = acquire.session();
     let own = Released::by_token(acquire.result()?).unwrap_or(Released::Anonymous(client));
@@ -332,7 +336,8 @@ fn grants<'a, 'h>(operations: &'a [Operation<'h>], clock: &Clock) -> Vec<Grant<'
     grants
 }
 
-/// Reports each grant that fits neither before nor after a hold that was acknowledged earlier.
+/// Reports `lock-held-twice` for each grant whose hold certainly overlaps that of a grant acknowledged earlier: each was
+/// acknowledged before the other's hold could end. `grants` are one lock's, in order of acknowledgement.
 fn check_holders(grants: &[Grant<'_, '_>], findings: &mut Findings) {
     let mut longest = Greatest::by(|grant| grant.earliest_end);
     for second in grants {

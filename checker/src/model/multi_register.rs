@@ -53,7 +53,8 @@ pub(super) const DESCRIPTOR: Descriptor = Descriptor {
     test_needs: READS_AND_WRITES,
 };
 
-/// One transaction that writes the initial value of each register that the events name.
+/// One transaction that writes the initial value of each register that the events name. `initial` is one value for all
+/// registers, or an object with one for each; a register that the object lacks is not written. Never fails.
 fn initial_writes(initial: &Value, events: &[&Event]) -> Result<Calls, &'static str> {
     let mut names: Vec<&Value> = Vec::new();
     for step in events.iter().filter_map(|event| event.value.as_array()).flatten() {
@@ -117,7 +118,7 @@ impl Vocabulary for MultiRegister {
         Ok(Some(Said { op: Txn(op), weak }).filter(|said| !said.op.0.is_empty()))
     }
 
-    /// The parts of a transaction are the registers that it read.
+    /// The distinct registers that `txn` reads, sorted. A result that is wrong about one of them is still trusted for the rest.
     fn parts(&self, txn: &Txn, _all: &[&Txn]) -> Vec<Symbol> {
         txn.reads().map(|(register, _)| register).collect::<BTreeSet<Symbol>>().into_iter().collect()
     }
@@ -192,7 +193,7 @@ impl Vocabulary for MultiRegister {
     }
 }
 
-/// The value that replaces all unread ones.
+/// The placeholder that `tighten` substitutes for every written value that no transaction reads.
 const UNREAD: Symbol = Symbol::MAX;
 
 /// A step as recorded: `r` or `w`, the register, the value.

@@ -199,7 +199,7 @@ struct Grant {
     first_end: (Moment, usize),
 }
 
-/// The grants in order of their tokens.
+/// The grants that must take effect and have an integer token, in ascending order of token.
 fn grants(jobs: &[Job<Attempt>]) -> Vec<Grant> {
     let grant = |(job, acquire): (usize, &Job<Attempt>)| match acquire.op {
         Attempt::Applied(MutexOp::Acquire(Some(token))) if acquire.must => {

@@ -190,7 +190,7 @@ fn finds_empty(read: &Operation<'_>) -> bool {
     is_refused || (is_last && read.outcome() == Outcome::Ok)
 }
 
-/// Whether each element was dequeued as often as it may have been enqueued.
+/// Whether successful dequeues returned each element at least as often as it may have been enqueued. Drains are not counted.
 fn is_emptied(operations: &[Operation<'_>]) -> bool {
     let mut left: FxHashMap<&Value, i64> = FxHashMap::default();
     for operation in operations {
@@ -205,7 +205,7 @@ fn is_emptied(operations: &[Operation<'_>]) -> bool {
     left.values().all(|&count| count <= 0)
 }
 
-/// The same jobs on an unordered queue.
+/// Converts a FIFO queue's jobs to those of an unordered queue, with the same indices and intervals.
 fn unordered(jobs: &[Job<QueueOp>]) -> Vec<Job<UnorderedQueueOp>> {
     let unordered = |&Job { op, call, ret, must }: &Job<QueueOp>| {
         let op = match op {
@@ -284,7 +284,8 @@ struct Bag {
 }
 
 impl Bag {
-    /// Whether no other element in the bag was definitely enqueued before this one.
+    /// Whether `element` may be the oldest in the contents `all`: no enqueue of another one returned before its own was
+    /// invoked.
     fn may_be_first(&self, all: &[Symbol], element: Symbol) -> bool {
         let span =
             |element: &Symbol| self.spans.get(element).copied().unwrap_or((Moment::START, Moment::END));
@@ -292,7 +293,8 @@ impl Bag {
         all.iter().all(|other| span(other).1 >= call)
     }
 
-    /// The possible contents after the operation. Contents are sorted by symbol.
+    /// Each possible content of the bag after applying `op` to the contents `all`. Empty if `op` is impossible. Contents are
+    /// sorted by symbol.
     fn step(&self, all: &[Symbol], op: QueueOp) -> Vec<Vec<Symbol>> {
         let without = |at: usize| [&all[..at], &all[at + 1..]].concat();
         match (op, all) {

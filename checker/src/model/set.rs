@@ -115,7 +115,8 @@ impl Vocabulary for Set {
         })
     }
 
-    /// A read reports on every element, present or missing. Missing ones are blamed first.
+    /// The elements that the read `op` reports on: those that it shows, then those that it lacks and that some call in `all`
+    /// adds or removes. Missing ones are blamed first. Empty if `op` is not a read.
     fn parts(&self, op: &SetOp, all: &[&SetOp]) -> Vec<Symbol> {
         let SetOp::Read { shown, open } = op else { return Vec::new() };
         let mut missing = Elements::default();
@@ -238,8 +239,9 @@ impl Vocabulary for Set {
     }
 }
 
-/// Drops the elements that are never removed and that no read lacks. Call it only after each read has been delayed
-/// until the first add of its elements, since that is the only constraint that these elements impose.
+/// Removes from `jobs` the elements that some read shows, no read lacks and nothing removes: their adds are deleted, and reads
+/// no longer show them. `known` is indexed by element. Call it only after each read has been delayed until the first add of its
+/// elements, since that is the only constraint that these elements impose.
 fn drop_constants(jobs: &mut Vec<Job<SetOp>>, known: &[Element]) {
     let mut constants = Elements::default();
     for (symbol, element) in (0..).zip(known) {

@@ -56,12 +56,13 @@ const ISOLATION: &[&str] = &{
     names
 };
 
-/// The check for an isolation level, which must be one of [`ISOLATION`].
+/// A list with the one check of `objects` against the isolation level named `level`. Empty if that is not one of [`ISOLATION`].
 fn isolation(objects: Objects, level: &str) -> Vec<Box<dyn Check>> {
     transactions::find(level).map_or_else(Vec::new, |level| one(Isolation::new(objects, level)))
 }
 
-/// Whether a read step returned neither a list, nor null, nor the abbreviation of a list.
+/// Whether some read step of the transaction returned neither a list, nor null, nor an abbreviated list (an object with a
+/// `length`).
 fn reads_no_list(transaction: &Operation<'_>) -> bool {
     let Some(completion) = transaction.completion else { return false };
     if let Some(mut steps) = completion.value.steps() {

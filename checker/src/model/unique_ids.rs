@@ -37,7 +37,7 @@ pub(super) const DESCRIPTOR: Descriptor = Descriptor {
     test_needs: "two calls of `generate` that succeed",
 };
 
-/// The check `unique-ids`.
+/// The check `unique-ids`: reports each successful `generate` that returned the same id as an earlier one with the same key.
 struct UniqueIds;
 
 impl Check for UniqueIds {

@@ -35,7 +35,8 @@ use crate::provenance::ObjectKind;
 use crate::specification::register::Symbol;
 pub use crate::specification::unordered_queue::{UnorderedQueue, UnorderedQueueOp};
 
-/// The part of a result that reports the queue empty. It is the symbol of null, which is never an element.
+/// The symbol that stands for a drain's claim that the queue was empty, in a list with the elements that it returned. It is the
+/// symbol of null, which is never an element.
 const NOTHING: Symbol = 0;
 
 pub(super) const DESCRIPTOR: Descriptor = Descriptor {
@@ -182,7 +183,8 @@ fn elements(op: &UnorderedQueueOp) -> Option<&[Symbol]> {
     }
 }
 
-/// The meaning of a drain that returned these elements.
+/// The model's operation for a drain that returned the elements `taken` and then found the queue empty, with its weakened form:
+/// taking those elements at any moment or never.
 fn drained(taken: Arc<[Symbol]>) -> Said<UnorderedQueueOp> {
     let weak = match taken.len() {
         0 => Weak::Nothing,

@@ -26,7 +26,8 @@ use crate::verdict::Report;
 use crate::verdict::collector::Findings;
 use crate::verdict::stats::Stat;
 
-/// Checks all balances that were read.
+/// Checks every balance that a read in `operations` returned: it must not exceed the total, unless some account was overdrawn.
+/// If `initial` gives the initial balances, it must also be reachable by transfers.
 pub(super) fn examine(operations: &[Operation<'_>], initial: Option<&Balances>) -> Report {
     let snapshot = || first_snapshot(operations).map(|(read, balances)| (total(&balances), Some(read.index)));
     let balances = || {
@@ -83,8 +84,9 @@ pub(super) fn examine(operations: &[Operation<'_>], initial: Option<&Balances>) 
     findings.report()
 }
 
-/// The anomaly name and the possible range, if an account's transfers invoked before `end` cannot lead from its initial balance
-/// `first` to `balance`. `moved` is the account's entry in the result of `transfers`.
+/// `None` if some of an account's transfers invoked before `end` can lead from its initial balance `first` to `balance`.
+/// Otherwise the anomaly's name, and the least and the greatest balance that was possible. `moved` holds the account's
+/// transfers that did not definitely fail, and those that did; it is `None` if there are no transfers.
 fn unreachable(
     first: i128,
     moved: Option<&(Sums, Sums)>,
@@ -107,7 +109,8 @@ fn unreachable(
     Some((name, (low + first, high + first)))
 }
 
-/// Each account's credits and debits: those that did not definitely fail, and those that did.
+/// By account, the amounts of its transfers (positive incoming, negative outgoing) with their invocation times. The first of
+/// each pair has those that did not definitely fail, and the second those that did.
 fn transfers(operations: &[Operation<'_>]) -> HashMap<String, (Sums, Sums)> {
     let mut moved: HashMap<String, (Sums, Sums)> = HashMap::new();
     for Transfer { operation, from, to, amount, .. } in operations.iter().filter_map(Transfer::sent) {

@@ -28,7 +28,8 @@ use crate::finding::absence::Absence;
 use crate::finding::{Facts, Finding, Op};
 use crate::history::{Event, Moment, Operation, Outcome};
 
-/// One cause, with the responses that it explains.
+/// One defect of an object, such as a lost write: its anomaly name, the wrong responses that it explains, and what later checks
+/// must ignore because of it.
 #[derive(Debug, Clone)]
 pub(crate) struct Cause<'h> {
     pub(crate) name: &'static str,
@@ -50,7 +51,7 @@ pub(crate) struct Cause<'h> {
 /// What later checks must ignore once a cause is known.
 #[derive(Debug, Clone)]
 pub(crate) enum Exclusion<'h> {
-    /// The operation is weakened.
+    /// The operation's response. Its effect becomes optional.
     Whole(usize),
     /// What the response says about one element or register.
     Part(usize, &'h Value),
@@ -80,7 +81,8 @@ impl Cause<'_> {
         }
     }
 
-    /// The finding for this cause. `proof` lists the operations of its counterexample, by invocation index.
+    /// The finding for this cause, whose count is the number of wrong responses. `operations` is the slice that was scanned.
+    /// `proof` lists the operations of the counterexample by the event indices of their invocations, not by position.
     pub(crate) fn finding(&self, operations: &[Operation<'_>], proof: Vec<u64>) -> Finding {
         let (first, culprit) = (&operations[self.responses[0]], operations[self.culprit].index);
         let mut finding = Finding::new(self.name, first.key(), proof, self.facts.clone());
@@ -117,7 +119,8 @@ impl<'h> Causes<'h> {
         }
     }
 
-    /// The causes, without duplicates in their lists of responses. Each cause's first response stays first.
+    /// The causes, in order of first appearance. Each one's responses are deduplicated and sorted by position, except that its
+    /// first response stays first.
     pub(crate) fn into_vec(mut self) -> Vec<Cause<'h>> {
         for cause in &mut self.all {
             let first = cause.responses[0];
@@ -128,8 +131,9 @@ impl<'h> Causes<'h> {
     }
 }
 
-/// The causes in the strongly consistent operations of one object, in the order in which they can be proved. Except for
-/// counters, values without an origin are left to the check of provenance.
+/// The causes of the wrong strongly consistent responses of one object, in the order in which they can be proved. Empty for a
+/// single register, a lock or a bank, which have no scan. Except for counters, values without an origin are left to the check
+/// of provenance.
 pub(crate) fn scan<'h>(kind: ObjectKind, operations: &[Operation<'h>]) -> Vec<Cause<'h>> {
     match kind {
         ObjectKind::Counter => counter::lag::with_absences(operations, counter::scan(operations)),
@@ -149,7 +153,7 @@ pub(crate) fn call(operation: &Operation<'_>) -> Moment {
     Moment::of(operation.call)
 }
 
-/// The last moment at which an operation may take effect.
+/// The last moment at which an operation may take effect: its response, or `Moment::END` if it is indeterminate.
 pub(crate) fn end(operation: &Operation<'_>) -> Moment {
     Moment::or_end(operation.ret.filter(|_| operation.outcome() != Outcome::Info))
 }
@@ -161,7 +165,7 @@ fn strong_result<'h>(operation: &Operation<'h>, f: &str) -> Option<&'h Value> {
         .filter(|_| operation.f() == f && operation.outcome() == Outcome::Ok && !operation.is_eventual())
 }
 
-/// The position of the operation that was invoked at this moment.
+/// The position of the first operation invoked at or after `moment`. `operations` must be in order of invocation.
 pub(crate) fn invoked_at(operations: &[Operation<'_>], moment: Moment) -> usize {
     operations.partition_point(|operation| call(operation) < moment)
 }

@@ -21,7 +21,7 @@ ids! {
 
 #[derive(Debug)]
 pub(super) struct Linearization {
-    /// Jobs, one for each entry, in order of their effects.
+    /// The indices of the entries, in the order in which they take effect.
     pub(super) order: Vec<JobId>,
     /// The value before each position, and after the last.
     pub(super) before: Vec<Symbol>,
@@ -40,7 +40,8 @@ struct Version {
 }
 
 impl Linearization {
-    /// Replays an order of entries that explains their responses.
+    /// Replays `order`, indices into `entries` in an order that explains their responses, and computes the value and the moment
+    /// at each position.
     pub(super) fn new(entries: &[Entry], order: Vec<JobId>) -> Self {
         let last = entries.iter().map(|entry| entry.ret.unwrap_or(entry.call)).max().unwrap_or_default();
         let horizon = last.next();
@@ -83,7 +84,7 @@ impl Linearization {
         written[..begun].last().map(|version| version.turn)
     }
 
-    /// The value one version before the one that is current just before this position.
+    /// The value that the last change before this position overwrote. `None` if the value has not changed by then.
     pub(super) fn before_last_write(&self, place: usize) -> Option<Symbol> {
         let written = self.versions[1..].partition_point(|version| version.turn.index() < place);
         written.checked_sub(1).map(|version| self.versions[version].value)

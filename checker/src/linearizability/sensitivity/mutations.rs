@@ -18,7 +18,7 @@ use crate::linearizability::register::object::{Action, Entry, Object};
 use crate::sensitivity::{AMID_WRITES, Rng};
 use crate::specification::register::{ABSENT, Symbol};
 
-/// What the store gets wrong. The table is in [`super`].
+/// A mistake that the simulated store makes once. [`super`] describes each.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Fault {
     StaleRead,
@@ -41,7 +41,7 @@ impl Fault {
     }
 }
 
-/// A fault, and whether it overlaps another write of the item.
+/// A fault, and whether the affected operation overlaps another acknowledged write of the item (`amid`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct FaultKind {
     pub(super) fault: Fault,
@@ -99,11 +99,11 @@ pub(super) struct Images<'h> {
     refused: HashSet<WriteKind<'h>>,
 }
 
-/// A write's `via`, and whether it deletes. Servers' responses differ by these.
+/// The API call that a write used (its `via`), and whether it deletes. Servers' responses differ by these.
 type WriteKind<'h> = (Option<&'h str>, bool);
 
 impl<'h> Images<'h> {
-    /// Infers the server's behaviour from this history.
+    /// Collects the kinds of write that returned an old image, on success and on rejection, and those that were ever rejected.
     pub(super) fn of(objects: &[Object<'h>]) -> Self {
         let mut images = Self::default();
         for object in objects {
@@ -146,7 +146,8 @@ fn write_kind<'h>(operation: &Operation<'h>, new: Symbol) -> WriteKind<'h> {
     (operation.via(), new == ABSENT)
 }
 
-/// The positions at which this kind of fault would change the state or a response.
+/// The positions at which this kind of fault would change the state or a response, ascending. Skips indeterminate entries.
+/// `writes` holds the intervals of acknowledged writes, which decide whether a position matches `kind.amid`.
 pub(super) fn places(
     entries: &[Entry],
     writes: &Overlaps,
@@ -214,8 +215,9 @@ pub(super) fn inject(
     mutation
 }
 
-/// The response of a replica that is `behind` versions behind. None if it is unchanged, if there is no such version, or if
-/// the condition would hold there, which is a different fault.
+/// The response that `entry` would get from a replica that is `behind` versions behind at its call. `None` unless `entry` is a
+/// read or a rejection with an old image. Also `None` if the response is unchanged, if there is no such version, or if the
+/// condition would hold there, which is a different fault.
 fn stale(entry: &Entry, linearization: &Linearization, behind: usize) -> Option<Action> {
     let value = linearization.behind(entry.call, behind)?;
     match entry.action {
@@ -247,7 +249,8 @@ struct Store<'s, 'h> {
 }
 
 impl Store<'_, '_> {
-    /// Replays from position `from` in `state`, until the state equals the recorded one.
+    /// Replays from position `from` in `state`, until the state equals the recorded one. Records in `mutation` the responses
+    /// that change, the indeterminate writes that no longer apply, and where the states converge.
     fn run(&self, from: usize, mut state: Symbol, mutation: &mut Mutation) {
         let Linearization { order, before, .. } = self.linearization;
         for place in from..order.len() {

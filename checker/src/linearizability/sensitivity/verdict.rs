@@ -27,7 +27,8 @@ use crate::sensitivity::{
 };
 use crate::specification::register::RegisterOp;
 
-/// The budget for one mutated history. The item algorithm needs far less; this is for histories that it cannot decide.
+/// The limits for checking one mutated history. The specialized register algorithm needs far less; these bound the general
+/// search on histories that it cannot decide.
 const LIMITS: Limits = Limits { steps: 200_000, bytes: 64 << 20 };
 
 /// Checks the mutated history. Returns `Ok` if the fault is detected, or else the reason why not.
@@ -51,7 +52,7 @@ pub(super) fn of(subject: &Subject<'_, '_>, mutation: &Mutation) -> Outcome {
     }
 }
 
-/// Why no response differs.
+/// The reason why a fault that changes no response goes undetected (rule 1 in the header).
 fn unseen(subject: &Subject<'_, '_>, mutation: &Mutation) -> &'static Reason {
     match mutation.until.map(|place| &subject.object.entries[subject.linearization.order[place].index()]) {
         None if mutation.looked => &INDISTINGUISHABLE,

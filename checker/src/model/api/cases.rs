@@ -121,8 +121,9 @@ fn is_calm(operation: &Operation<'_>, faults: Option<[u64; 2]>) -> bool {
     })
 }
 
-/// Reports each group of failed cases once. Returns, for each case in a group that is a violation, the failure that the
-/// group's finding shows as its example.
+/// Adds each group of failed cases to `summary` once, and likewise the final reads that returned a different item than their
+/// case had read. Returns, by the id of each case in a group that is a violation, the failure that the group shows as its
+/// example.
 fn report_failures<'a>(ledger: &'a Ledger, summary: &mut Summary) -> BTreeMap<&'a Text, &'a Failure> {
     let mut examples = BTreeMap::new();
     for group in group_cases(ledger) {

@@ -68,8 +68,9 @@ impl Check for Concurrent {
     }
 }
 
-/// Reports the API operations that the server never served. Rejected requests constrain nothing, so such an operation
-/// was not tested. Returns the status of each operation.
+/// Adds a note to `report` for the API operations that the server never served, and so were not tested. If it rejected every
+/// UpdateItem or every GetItem, makes a valid result unknown instead. Returns whether the server supports each operation,
+/// omitting those with too few attempts to decide.
 fn report_operations(history: &History<'_>, report: &mut Report) -> FeatureSupport {
     let mut features = FeatureSupport::new();
     let mut rejected = Vec::new();
@@ -99,8 +100,8 @@ fn report_operations(history: &History<'_>, report: &mut Report) -> FeatureSuppo
     features
 }
 
-/// Counts the served, rejected and failed requests of each API operation. They are not counted by feature, since races
-/// may make every request with some rare feature invalid.
+/// Counts the served, rejected and failed requests of each API operation except CreateTable. Indeterminate ones count as
+/// failed. They are not counted by feature, since races may make every request with some rare feature invalid.
 fn attempts_by_operation(history: &History<'_>) -> BTreeMap<&'static str, Attempts> {
     let mut all = BTreeMap::<_, Attempts>::new();
     for operation in history.operations().iter().filter(|operation| operation.f() != "CreateTable") {
@@ -146,8 +147,8 @@ struct Step {
     schema: Arc<Schema>,
     request: Arc<Request>,
     response: Option<Arc<Response>>,
-    /// A weakened write may leave the item in any state. If weakening only made a write optional, each such write would
-    /// double the number of states.
+    /// Whether the step may leave the item in any state, as when a counterexample is minimized. If weakening only made a write
+    /// optional, each such write would double the number of states.
     is_weakened: bool,
 }
 

@@ -79,7 +79,8 @@ pub(super) fn check(history: &History<'_>, is_exact: bool) -> Report {
 }
 
 impl Client {
-    /// Records a request as a step of the client's open trial, or closes the trial if the request is part of none.
+    /// Records the request at event index `op` as a step of its trial, which becomes the open one. A retry of the last step
+    /// only updates that step's index. A request that is part of no trial closes the open one.
     fn follow(&mut self, op: u64, Recorded { request, trial, .. }: &Recorded) {
         let Some(trial) = *trial else { return self.open = None };
         let same =
@@ -97,7 +98,8 @@ impl Client {
         self.open = Some(OpenTrial { trial, ..open });
     }
 
-    /// A failure whose counterexample is the sequence of requests that the reference model suspects.
+    /// Turns `mismatch`, found at event index `op`, into a failure. Its counterexample is the sequence of requests that the
+    /// reference model suspects.
     fn failure(&self, op: u64, mismatch: &Mismatch) -> Failure {
         let ops = mismatch.origin.into_iter().chain([op]).collect();
         Failure::new(&self.database, mismatch, mismatch.sequence.clone(), ops)
@@ -194,8 +196,9 @@ impl Replay {
         });
     }
 
-    /// For each feature that only ever got server errors: the failure of its simplest request, and the number of errors.
-    /// Removes the feature's requests from `self.errors`, so that a request with several such features is reported once.
+    /// For each feature that only ever got server errors: the failure of its request with the fewest features, and the number
+    /// of errors, most errors first. Removes the feature's requests from `self.errors`, so that a request with several such
+    /// features is reported once.
     fn failing_features(&mut self) -> Vec<(Failure, u64)> {
         let mut failing: Vec<_> = self.summary.support.failing().collect();
         failing.index_sort_by_key(|(_, count)| std::cmp::Reverse(*count));

@@ -111,7 +111,8 @@ impl Summary {
         Finding::new(kind.name(), key, failure.ops.clone(), facts)
     }
 
-    /// Reports a failure that represents `count` similar ones: as a finding if it is a violation, or else as a warning.
+    /// Reports a failure that represents `count` similar ones: as a finding if it is a violation, or else as a warning. Only a
+    /// finding uses `key`, the key of its operations, and `source`, the cases that it came from.
     pub(super) fn add(&mut self, failure: &Failure, count: u64, key: Option<&Key>, source: Option<Source>) {
         if self.is_violation(failure) {
             self.findings.list(Finding { count, ..self.finding(failure, key, source) });
@@ -149,12 +150,14 @@ impl Summary {
     }
 }
 
-/// Appends " (n like it)" to a warning's `entry` if `count`, the number of requests that failed alike, is more than one.
+/// Appends " (n like it)" to a warning's `entry` if `count`, the number of requests that failed alike, is more than one. n is
+/// `count - 1`.
 fn with_others(entry: &str, count: u64) -> String {
     if count > 1 { format!("{entry} ({} like it)", count - 1) } else { entry.to_owned() }
 }
 
-/// If the last request reads a stream: the records that the requests must cause in it.
+/// The stream records that the failure's requests must cause, found by replaying them on empty tables. `None` if the last
+/// request does not read a stream, or if the effect of some request is unspecified.
 fn expected_records(failure: &Failure) -> Option<Vec<ExpectedRecord>> {
     let Call::Poll(poll) = &failure.requests.last()?.call else { return None };
     let mut fresh = Database::default();

@@ -34,7 +34,9 @@ const REAL_TIME: &str = "strict-serializable";
 /// The most banks in which sensitivity is measured.
 const SAMPLED_BANKS: usize = 10;
 
-/// The checks of the model `bank` under a consistency model. `initial` has the balances of a bank without a key or openings.
+/// The checks of the model `bank` under the consistency model `promise`: a constant total, the order of transfers if `promise`
+/// requires one, and the provenance of balances. Each checks every bank separately. `initial` gives the initial balances of a
+/// bank that has no key and no openings.
 #[must_use]
 pub fn bank_checks(promise: &str, initial: Option<&Balances>) -> Vec<Box<dyn Check>> {
     let mut checks: Vec<Box<dyn Check>> = Vec::new();
@@ -80,9 +82,9 @@ struct EachBank {
 }
 
 impl EachBank {
-    /// Calls `visit` with the check of a single bank and that bank's history, in which the openings are removed and the
-    /// early reads are filled in. Adds the findings about early reads to `findings`. An error says why the bank cannot
-    /// be checked.
+    /// Calls `visit` with the check of a single bank and a history of `operations`, that bank's part of `history`. In it the
+    /// openings are removed, and the accounts that early reads lack are filled in with their initial balances. Adds the
+    /// findings about early reads to `findings`. An error says why the bank cannot be checked.
     fn with_bank<T>(
         &self,
         history: &History<'_>,
@@ -237,8 +239,9 @@ impl Check for EachBank {
     }
 }
 
-/// Picks the banks in which to measure sensitivity: those of transfers that are evenly spaced over the history,
-/// including the first and the last transfer.
+/// Picks at most `SAMPLED_BANKS` banks in which to measure sensitivity, and returns the operations of each. They are the banks
+/// of transfers that are evenly spaced over the history, including the first and the last transfer. Without transfers, they are
+/// the first banks by key.
 fn sample<'b, 'h>(
     history: &History<'h>,
     banks: &'b BTreeMap<Option<&'h Key>, Vec<Operation<'h>>>,
@@ -259,8 +262,8 @@ fn sample<'b, 'h>(
 
 pub(super) const SAME_KEY: &str = "the same `key` on its transfers and its reads, since each key is a bank";
 
-/// The first operation whose key does not seem to name a bank. In a history with several keys, that is an operation
-/// without a key, or a transfer on a key that is neither opened nor read.
+/// The first operation whose key does not seem to name a bank: one without a key, or a transfer on a key that is neither opened
+/// nor read. Considers only successful reads and transfers that did not fail. `None` if all operations have the same key.
 pub(super) fn first_stray<'h>(history: &History<'h>) -> Option<Operation<'h>> {
     let operations = history.operations();
     let first_key = operations.first()?.key();

@@ -55,17 +55,18 @@ fn has_all(read: &Operation<'_>, openings: &[&Opening<'_>]) -> bool {
     balances_of(read).is_some_and(|balances| openings.iter().all(|opening| !lacks(balances, opening)))
 }
 
-/// The bank whose early reads are checked.
+/// One bank, with what is needed to find its early reads and check them.
 pub(super) struct Subject<'a, 'h> {
     pub(super) accounts: &'a Accounts<'h>,
     pub(super) operations: &'a [Operation<'h>],
     /// The events of the whole history, which say when faults were active.
     pub(super) events: &'a [Event],
+    /// The order that the consistency model requires reads to respect.
     pub(super) respects: Respects,
 }
 
 impl<'a, 'h> Subject<'a, 'h> {
-    /// The bank's early reads, in order of invocation.
+    /// The bank's early reads, in order of invocation. Omits reads whose missing accounts lag cannot explain.
     pub(super) fn early_reads(&self) -> Vec<EarlyRead<'a, 'h>> {
         let quiet = LazyCell::new(|| QuietPeriods::new(self.events, SETTLE));
         let written_ns = self.last_write_ns();
@@ -121,7 +122,8 @@ impl<'a, 'h> Subject<'a, 'h> {
         })
     }
 
-    /// Whether the read's session had opened, changed or read the account.
+    /// Whether the read's session had earlier opened the account of `opening`, named it in a transfer, or seen it in a strongly
+    /// consistent read. Only acknowledged operations count.
     fn is_known_to_session(&self, opening: &Opening<'_>, read: &Operation<'_>) -> bool {
         let session = read.invocation.session();
         let earlier = self.operations.iter().take_while(|earlier| earlier.call < read.call);
@@ -167,8 +169,9 @@ fn stale_read(opening: &Opening<'_>, read: &Operation<'_>) -> Finding {
     Finding::new(STALE_READ, None, vec![open, read.index], facts).caused_by(open)
 }
 
-/// Tests whether one order of the openings, all before any transfer, explains the snapshots: none may show a transfer,
-/// and their sets of missing accounts must be nested. Returns the first snapshot that breaks this.
+/// Tests whether one order of the openings, all before any transfer, explains the snapshots: none may show a transfer, and
+/// their sets of missing accounts must be nested. Returns the snapshot with the fewest missing accounts that breaks this, or
+/// `None` if there is such an order.
 fn first_out_of_order<'e, 'a, 'h>(
     mut snapshots: Vec<&'e EarlyRead<'a, 'h>>,
 ) -> Option<&'e EarlyRead<'a, 'h>> {
@@ -185,7 +188,8 @@ fn first_out_of_order<'e, 'a, 'h>(
     None
 }
 
-/// The reason for an unknown result if no later read shows that a missing account appeared, so that it may be lost.
+/// The reason for an unknown result, naming the first early read whose missing accounts no later read shows, so that they may
+/// be lost. `None` if there is no such read.
 pub(super) fn doubt_about_loss(early_reads: &[EarlyRead<'_, '_>]) -> Option<String> {
     let early = early_reads.iter().find(|early| !early.is_repaired)?;
     Some(format!(

@@ -15,7 +15,7 @@ use crate::collections::collect_tree::CollectTree;
 use crate::history::{OPEN_ACCOUNT, Operation, Outcome};
 use crate::invariants::bank::Balances;
 
-/// An `open`, whatever its outcome.
+/// A well-formed `open` operation with its account and initial balance, whatever its outcome.
 #[derive(Debug, Clone)]
 pub(super) struct Opening<'h> {
     pub(super) operation: Operation<'h>,
@@ -52,7 +52,8 @@ pub(super) fn uses_bank(operation: &Operation<'_>) -> bool {
 pub(super) struct Accounts<'h>(BTreeMap<String, Opening<'h>>);
 
 impl<'h> Accounts<'h> {
-    /// Collects the openings among one bank's operations. An error says why the bank cannot be checked.
+    /// Collects the openings that did not fail among one bank's operations. Returns an error message if one is malformed, opens
+    /// an account again, or is not acknowledged before the bank is first used.
     pub(super) fn new(operations: &[Operation<'h>]) -> Result<Self, String> {
         let first_use = operations.iter().find(|operation| uses_bank(operation));
         let mut accounts = BTreeMap::new();

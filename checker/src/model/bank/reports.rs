@@ -8,7 +8,8 @@ use crate::sensitivity::Sensitivity;
 use crate::verdict::collector::{KEPT, LISTED, REASONS};
 use crate::verdict::{Report, Usage};
 
-/// Merges one bank's report into `sum`. The stats are added, since every stat of a bank's checks is a count.
+/// Merges one bank's report into `sum`, which gets the worse of the two results. Findings and reasons for an unknown result are
+/// kept only up to their usual limits. The stats are added, since every stat of a bank's checks is a count.
 pub(super) fn add(sum: &mut Report, mut other: Report) {
     sum.valid = sum.valid.max(other.valid);
     for finding in other.findings.into_iter().chain(other.unlisted) {

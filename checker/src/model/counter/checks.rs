@@ -88,7 +88,8 @@ impl Check for Bounded {
     }
 }
 
-/// Checks the bounds of one counter, and returns the number of responses that reported its value.
+/// Adds findings for the responses of one counter whose value is outside the bounds that its increments allow at that time.
+/// Returns the number of responses that reported the counter's value.
 fn check_bounds(object: &Object<'_, CounterOp>, findings: &mut Findings) -> usize {
     let jobs = object.jobs();
     let (floor, ceiling) = (Floor::new(&jobs, 1), Floor::new(&jobs, -1));
@@ -122,7 +123,8 @@ fn check_bounds(object: &Object<'_, CounterOp>, findings: &mut Findings) -> usiz
     observations.len()
 }
 
-/// Adds one finding for each cause of a counter's wrong sums.
+/// Groups a counter's wrong sums by their likely cause, and adds one finding for each cause. `facts` builds a finding's details
+/// from the operation that returned the sum, the wrong sum and its cause.
 fn report(
     operations: &[Operation<'_>],
     wrong: Vec<WrongSum>,
@@ -189,7 +191,9 @@ fn increments(operations: &[Operation<'_>], before: usize) -> (i128, [BTreeMap<i
     (certain, [optional, all])
 }
 
-/// Checks one counter, and returns the number of its final reads.
+/// Checks that one counter's final reads agree, on a sum of all acknowledged increments and some indeterminate ones. Adds
+/// violations to `findings`, or makes the result unknown if the reads are missing or not settled. `quiet` knows when no fault
+/// was active. Returns the number of final reads.
 fn check_final(
     key: Option<&Key>,
     operations: &[Operation<'_>],
@@ -269,8 +273,8 @@ fn disagreeing<'o, 'h>(
     (sum_of(greatest) != sum_of(least)).then_some([greatest, least])
 }
 
-/// Finds `[earlier, later]`: two reads between which the sum moved in a direction that none of the `amounts` has. An
-/// increment that arrives late cannot explain such a change.
+/// Finds `[earlier, later]`: two reads, ordered in real time, between which the sum moved in a direction that none of `amounts`
+/// has. These are the deltas of increments that may still arrive, so no late increment explains the change.
 fn reversal<'o, 'h, 'a>(
     reads: &[&'o Operation<'h>],
     amounts: impl Iterator<Item = &'a i128>,
@@ -309,8 +313,8 @@ fn possible_range(certain: i128, optional: &BTreeMap<i128, usize>) -> (i128, i12
     (certain + decrease, certain + increase)
 }
 
-/// For a final sum that is not known to be right: why it still proves no violation, or `None` if it proves one.
-/// `is_right` is `None` if there were too many sums to try.
+/// For a final `sum` of the counter `name` that is not known to be right: why it still proves no violation, or `None` if it
+/// proves one. `is_right` is `None` if there were too many sums to try. `timing` says whether the final reads were settled.
 fn why_undecided(name: &str, sum: i128, is_right: Option<bool>, timing: Timing) -> Option<String> {
     match (is_right, timing) {
         (None, _) => Some(format!(

@@ -26,7 +26,7 @@ use crate::specification::counter::{CounterOp, Sums};
 /// The maximum range of one gap's sums, in units of the greatest common divisor of its deltas.
 const REACH: usize = 1 << 22;
 
-/// An inclusive range.
+/// An inclusive range of the counter's values, or of changes to it.
 #[derive(Debug, Clone, Copy)]
 struct Bounds {
     low: i128,
@@ -44,7 +44,9 @@ struct Window {
     open: Bounds,
 }
 
-/// Merges the increments of each gap into one job. Omitted jobs get `ret < call`.
+/// Merges the increments of each gap into one job, in place. The others of that gap, and those after the last window, become
+/// optional and get an empty interval (`ret < call`). An increment that overlaps a window has its call moved up to that
+/// window's start, unless it is an observation.
 pub(super) fn fold(jobs: &mut [Job<CounterOp>]) {
     let mut windows = windows(jobs);
     // The increments in the gap before each window.
@@ -119,8 +121,8 @@ fn windows(jobs: &[Job<CounterOp>]) -> Vec<Window> {
 }
 
 impl Window {
-    /// The bounds on the counter after the preceding gap. Each observation saw that value plus some increments that are open
-    /// in this window or in the previous one (`late`).
+    /// The bounds on the counter at the end of the gap before this window. Each observation saw that value plus some increments
+    /// that overlap this window or the previous one. `late` bounds the total of those that overlap the previous one.
     fn before(&self, late: Bounds) -> Bounds {
         let Self { seen, open, .. } = self;
         Bounds { low: seen.high - open.high - late.high, high: seen.low - open.low - late.low }
@@ -132,7 +134,8 @@ impl Window {
     }
 }
 
-/// Replaces the jobs of a gap by one, unless they have too many sums. `entered` bounds the counter at the start of the
+/// Replaces the jobs whose indices are in `gap` by one required job that adds any of their possible sums, unless there are too
+/// many sums. The first job becomes it, and the others get empty intervals. `entered` bounds the counter at the start of the
 /// gap, and `left` at its end.
 fn merge(gap: &[usize], jobs: &mut [Job<CounterOp>], entered: Bounds, left: Bounds) {
     let Some((&place, others)) = gap.split_first() else { return };

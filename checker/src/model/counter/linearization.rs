@@ -21,7 +21,7 @@ use crate::specification::counter::CounterOp;
 /// The steps that the search may take for each operation.
 const STEPS_EACH: u64 = 60;
 
-/// A *lane*: increments that differ only in their intervals, sorted by end time.
+/// A *lane*: increments with the same delta that are all required or all optional, sorted by end time.
 struct IncrementClass {
     delta: i128,
     must: bool,
@@ -68,7 +68,8 @@ struct Search<'j> {
     steps: u64,
 }
 
-/// Returns whether a linearization was found within `steps`, and the steps used. `false` proves nothing.
+/// Returns whether a linearization was found, and the steps used. The search stops after `steps`, or `STEPS_EACH` for each job
+/// if that is less. It is not tried if a job has a negative delta or is a merged group of increments. `false` proves nothing.
 pub(super) fn find(jobs: &[Job<CounterOp>], steps: u64) -> (bool, u64) {
     let mut adds = Vec::new();
     for (at, job) in jobs.iter().enumerate() {
@@ -131,7 +132,9 @@ impl Search<'_> {
         false
     }
 
-    /// Places the responses that fit, and lists the increments that can follow. None if all responses are explained.
+    /// Extends `prefix` by the responses that report its current sum, and returns a frame with the increments that can come
+    /// next. Also advances each class of increments past its used and expired jobs, and logs that for undoing. `None` if all
+    /// responses are explained, which means that the search has succeeded.
     fn frame(&mut self, mut prefix: Prefix) -> Option<Frame> {
         self.steps += 1 + self.lanes.len() as u64;
         // Advance each lane past its placed and expired jobs. `due` is the first response among the required increments

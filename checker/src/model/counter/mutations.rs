@@ -12,7 +12,8 @@ use crate::anomaly::{LOST_WRITE, STALE_READ};
 use crate::history::{Event, Operation, Outcome, Overlaps};
 use crate::linearizability::modelled::SingleFault;
 
-/// All faults that can be injected into a counter's history. In each, `other` is the increment that is missed.
+/// All faults that can be injected into a counter's history. In each, `at` is the operation at which it is injected and `other`
+/// the increment that is missed, both as indices into `operations`. Skips increments of 0.
 pub(super) fn candidates(operations: &[Operation<'_>]) -> Vec<SingleFault> {
     let is_addition =
         |operation: &Operation<'_>| operation.f() == "add" && operation.outcome() != Outcome::Fail;
@@ -41,7 +42,9 @@ pub(super) fn candidates(operations: &[Operation<'_>]) -> Vec<SingleFault> {
     candidates
 }
 
-/// Rewrites an operation's completion to reflect the fault.
+/// Subtracts the missed increment from the sums in `completion`, the response of `operation`, if `fault` affects that
+/// operation. A `stale-read` affects only its read, and a `lost-write` every successful operation invoked after the increment
+/// was acknowledged. `fault` holds indices into `operations`.
 pub(super) fn answer(
     fault: SingleFault,
     operations: &[Operation<'_>],

@@ -15,7 +15,8 @@ use crate::collections::index_sort::IndexSort;
 use crate::convergence::final_reads::{QuietPeriods, Reader, Round};
 use crate::history::Operation;
 
-/// The last round of final polls.
+/// What the last round of a log's final polls shows: which records some node finally holds, and where each node's log ends.
+/// Ends reported during a fault are ignored.
 pub(super) struct FinalPolls<'l, 'h> {
     /// The first poll of the round to be invoked.
     pub(super) first: Option<Cited<'h>>,
@@ -82,13 +83,14 @@ impl<'l, 'h> FinalPolls<'l, 'h> {
         }
     }
 
-    /// The latest poll that found the end of the log at or before this offset.
+    /// The last-invoked end at or below `offset`: an empty final poll which says that its node has no record there.
     pub(super) fn denying(&self, offset: u64) -> Option<&'l Poll<'h>> {
         self.ends[..self.ends.partition_point(|&(from, _)| from <= offset)].last().map(|&(_, poll)| poll)
     }
 }
 
-/// The successful polls invoked at or after the position `start`, by reader and in order of invocation.
+/// The successful polls invoked at or after the history position `start`, grouped by the node or client that read, and in order
+/// of invocation.
 fn by_reader<'l, 'h>(log: &'l Log<'h>, start: usize) -> BTreeMap<Reader<'h>, Vec<&'l Poll<'h>>> {
     let mut readers: BTreeMap<_, Vec<_>> = BTreeMap::new();
     for poll in log.polls.iter().filter(|poll| poll.op.call >= start) {
@@ -97,8 +99,8 @@ fn by_reader<'l, 'h>(log: &'l Log<'h>, start: usize) -> BTreeMap<Reader<'h>, Vec
     readers
 }
 
-/// The ends among one node's polls that the node did not contradict. An end is contradicted if, after it was invoked,
-/// the node returned a record at or beyond its offset.
+/// The ends among one node's polls that the node did not contradict, in order of invocation. An end is contradicted if, after
+/// it was invoked, the node returned a record at or beyond its offset. Omits ends whose requested offset is unknown.
 fn standing_ends<'l, 'h>(log: &Log<'h>, polls: &[&'l Poll<'h>]) -> Vec<&'l Poll<'h>> {
     let mut responses: Vec<(usize, u64)> =
         polls.iter().filter_map(|poll| Some((end(poll.op), log.span(poll)?.1))).collect();
@@ -118,7 +120,8 @@ fn standing_ends<'l, 'h>(log: &Log<'h>, polls: &[&'l Poll<'h>]) -> Vec<&'l Poll<
     ends
 }
 
-/// Whether the final polls read the log from offset 0 to its end.
+/// Whether the final polls read the log from offset 0 to its end: together they span every offset below some end that its node
+/// did not contradict.
 pub(super) fn is_read_to_end(log: &Log<'_>) -> bool {
     let unread = first_unread(log, log.polls.iter().filter(|poll| poll.op.is_marked_final()));
     let mut ends = by_reader(log, 0).into_values().flat_map(|polls| standing_ends(log, &polls));

@@ -12,7 +12,8 @@ use crate::finding::cause::Persistence;
 /// the work near-linear when many polls miss many records.
 const KEPT: usize = Persistence::RESPONSES;
 
-/// For each record, the latest polls whose span includes its offset and that lack it, the latest first.
+/// For each record of `log`, by index, the last-invoked polls whose span includes its offset and that lack it: at most `KEPT`,
+/// the latest first.
 pub(super) fn passed_over<'l, 'h>(log: &'l Log<'h>) -> Vec<Vec<&'l Poll<'h>>> {
     let mut misses = vec![Vec::new(); log.records.len()];
     let mut open: BTreeSet<(u64, usize)> = log.records.iter().map(|record| record.offset).zip(0..).collect();

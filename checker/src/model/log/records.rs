@@ -14,24 +14,24 @@ pub(super) const APPEND: &str = "append";
 
 pub(super) type Cited<'h> = &'h Operation<'h>;
 
-/// Reads `[offset, value]`.
+/// Parses `[offset, value]`. `None` unless `pair` is a list of two whose offset is a non-negative integer.
 pub(super) fn record(pair: &Value) -> Option<(u64, &Value)> {
     let [offset, value] = elements(pair) else { return None };
     Some((offset.as_u64()?, value))
 }
 
-/// The offset in the response to an append, if it has one.
+/// The offset in the response to an append. `None` unless the response is `[offset, value]` with the value that was appended.
 pub(super) fn acknowledged_offset(append: &Operation<'_>) -> Option<u64> {
     let (offset, value) = record(append.result()?)?;
     (*value == *append.invocation.value).then_some(offset)
 }
 
-/// The position in the history at which a successful operation completed.
+/// The position in the history at which an operation completed, or `usize::MAX` if it never did.
 pub(super) fn end(operation: &Operation<'_>) -> usize {
     operation.ret.unwrap_or(usize::MAX)
 }
 
-/// A value that was appended or polled.
+/// A distinct value that was appended or polled, with its appends and the responses that showed it.
 pub(super) struct Appended<'h> {
     pub(super) value: &'h Value,
     /// Its append that did not fail.
@@ -54,7 +54,7 @@ impl Appended<'_> {
     }
 }
 
-/// A value at an offset.
+/// A value at an offset, as a poll or an append's response showed it.
 pub(super) struct Record<'h> {
     pub(super) offset: u64,
     /// An index into [`Log::values`].
@@ -84,7 +84,8 @@ pub(super) struct Log<'h> {
 }
 
 impl<'h> Log<'h> {
-    /// Reads the operations of one key. Accounting reports those that are malformed.
+    /// Builds the log from the operations of one key. Skips polls that did not succeed or whose result is malformed; the check
+    /// `accounting` reports the latter.
     ///
     /// # Errors
     ///
@@ -188,12 +189,14 @@ impl<'h> Log<'h> {
         id
     }
 
-    /// The record of a value at an offset at which it was seen.
+    /// The index of the record with the value of index `value` at `offset`. Falls back to the value's first record if it was
+    /// not seen at that offset. `None` if it has no record.
     pub(super) fn record_at(&self, value: usize, offset: u64) -> Option<usize> {
         self.further_records.get(&(value, offset)).copied().or(self.values[value].record)
     }
 
-    /// The first response to show that the log has a record. That may be an acknowledgement without an offset.
+    /// The operation whose response first showed that the log has `record`. If its value has only one offset, that may be an
+    /// append acknowledged without an offset.
     pub(super) fn first_shown_by(&self, record: &Record<'h>) -> Cited<'h> {
         let value = &self.values[record.value];
         let is_earlier =
@@ -209,7 +212,7 @@ impl<'h> Log<'h> {
         (from <= to).then_some((from, to))
     }
 
-    /// A record, as the response to `op` showed it.
+    /// The offset and value of the record of index `record`, for a finding, with `op` as the operation that returned it.
     pub(super) fn sighting(&self, record: usize, op: &Operation<'_>) -> Sighting {
         let Record { offset, value, .. } = self.records[record];
         Sighting { op: op.into(), offset: Some(offset), value: self.values[value].value.clone() }

@@ -43,7 +43,8 @@ struct Rules<'l, 'h> {
     findings: &'l mut Findings,
 }
 
-/// How a poll missed the record at this offset.
+/// Describes, for a finding, a poll that lacks the record at `offset`: the offset that it read from, and the lowest record at
+/// or above `offset` that it returned instead.
 fn miss(log: &Log<'_>, poll: &Poll<'_>, offset: u64) -> Miss {
     let offset_of = |record: &usize| log.records[*record].offset;
     let next =
@@ -55,8 +56,9 @@ fn miss(log: &Log<'_>, poll: &Poll<'_>, offset: u64) -> Miss {
     }
 }
 
-/// The evidence from which `causes` decides whether a record is lost. `misses` are the polls that lacked the record
-/// after it was last seen. `is_held` is whether some node finally holds it.
+/// Summarizes how long a record stayed missing, so that `causes` can decide whether it is lost. The absence is temporary if
+/// `is_held` (some node finally holds the record), permanent if a final poll missed it, and otherwise rated by the number of
+/// `misses`, the polls that lacked it after it was last seen.
 fn evidence(is_held: bool, misses: &[&Poll<'_>]) -> Evidence {
     let persistence = if is_held {
         Persistence::Temporary
@@ -78,7 +80,8 @@ fn evidence(is_held: bool, misses: &[&Poll<'_>]) -> Evidence {
 }
 
 impl Rules<'_, '_> {
-    /// Adds a finding whose proof is the operations that its facts cite.
+    /// Adds a finding of the anomaly `name` about this log. `facts` builds its details, and the finding lists every operation
+    /// that those mention.
     fn report(&mut self, name: &str, facts: impl FnOnce() -> LogFacts) {
         let key = self.log.key;
         self.findings.add_with(name, || {
@@ -188,7 +191,8 @@ impl Rules<'_, '_> {
         is_shared
     }
 
-    /// Reports the lost values. Returns, for each value, whether it is lost.
+    /// Reports `lost-record` for each value that a response showed, that no node finally holds, and that a final poll or enough
+    /// other later polls missed. Ignores polls during a fault. Returns, by the index of each value, whether it is lost.
     fn nothing_is_lost(&mut self, quiet: &QuietPeriods<'_>) -> Vec<bool> {
         let log = self.log;
         let mut is_held = vec![false; log.values.len()];
@@ -224,7 +228,8 @@ impl Rules<'_, '_> {
         is_lost
     }
 
-    /// Reports each node whose log ends before a record that another holds.
+    /// Reports `diverged` for each node whose log ends before a record that some node finally holds, and that must have been
+    /// appended before the final polls.
     fn nodes_agree(&mut self, quiet: &QuietPeriods<'_>) {
         let Self { log, finals, .. } = *self;
 
@@ -245,7 +250,9 @@ impl Rules<'_, '_> {
         }
     }
 
-    /// Whether a record must have been appended before this final poll began, so that the poll's node should hold it.
+    /// Whether the record of index `record` must have been appended before the final `poll` began, so that the poll's node
+    /// should hold it. That is so if a response showed it before the first final poll, or if its append is indeterminate but
+    /// can no longer have been in flight.
     fn is_due(&self, record: usize, poll: &Poll<'_>, quiet: &QuietPeriods<'_>) -> bool {
         let Some(first) = self.finals.first else { return false };
         let record = &self.log.records[record];
@@ -257,8 +264,9 @@ impl Rules<'_, '_> {
             || timed_out.is_some_and(|append| !quiet.is_open(append, first, shown < poll.op.call))
     }
 
-    /// Reports each record that a poll skipped, unless another finding explains the miss. `is_lost` tells, by value,
-    /// whether it is lost; `is_shared` tells, by record, whether another record has the same offset.
+    /// Reports each record that a poll skipped, unless another finding explains the miss: its value is lost (`is_lost`, by
+    /// value) or has several offsets, or another record has its offset (`is_shared`, by record). Ignores polls that completed
+    /// before the append began.
     fn nothing_is_skipped(&mut self, is_lost: &[bool], is_shared: &[bool]) {
         let log = self.log;
         for (id, record) in log.records.iter().enumerate() {
@@ -279,8 +287,8 @@ impl Rules<'_, '_> {
 
     /// Reports each append that got a lower offset than a record which was seen before the append began.
     ///
-    /// Lost records do not count as such earlier records: a log that lost its tail gives their offsets to later
-    /// appends, which are not out of order.
+    /// Lost records (`is_lost`, by value) do not count as such earlier records: a log that lost its tail gives their offsets to
+    /// later appends, which are not out of order.
     fn appends_go_to_the_end(&mut self, is_lost: &[bool]) {
         let log = self.log;
         let kept = log.records.iter().enumerate().filter(|(_, record)| !is_lost[record.value]);

@@ -20,7 +20,7 @@ use crate::linearizability::general::{Answer, END, Exhausted, Job, Limits};
 use crate::specification::multi_register::{Txn, TxnStep};
 use crate::specification::register::{ABSENT, Symbol};
 
-/// The approximate size of one memoised dead end.
+/// The approximate size in bytes of one memoized set of placed transactions that led to no linearization.
 const BYTES_EACH: u64 = 200;
 
 /// One value of one register.
@@ -89,8 +89,9 @@ fn footprint(txn: &Txn) -> Option<Footprint> {
 }
 
 impl Search {
-    /// `None` if this search does not apply: a value that was read has several writers, a transaction contradicts
-    /// itself, or an optional transaction has reads.
+    /// Prepares the search over `jobs`, dropping the optional ones whose writes are never read. `None` if this search does not
+    /// apply: a value that was read has several writers, a transaction contradicts itself, or an optional transaction has
+    /// reads.
     pub(super) fn new(jobs: &[Job<Txn>]) -> Option<Self> {
         let steps = jobs.iter().flat_map(|job| &job.op.0);
         let registers = steps.map(|(TxnStep::Read(at, _) | TxnStep::Write(at, _))| at + 1).max().unwrap_or(0);
@@ -148,7 +149,8 @@ impl Search {
         Some(Self { transactions: placed, versions, current: (0..registers as usize).collect(), writers })
     }
 
-    /// The result, and the steps used.
+    /// Searches for a linearization. Returns whether there is one, or unknown if `limits` ran out, and the number of steps
+    /// used.
     pub(super) fn run(mut self, limits: Limits) -> (Answer, u64) {
         let (mut steps, mut furthest) = (0, Moment::START);
         let mut dead: FxHashSet<(usize, Vec<usize>)> = FxHashSet::default();
@@ -179,8 +181,9 @@ impl Search {
         (Answer::Not { at: furthest }, steps)
     }
 
-    /// Builds the next backtracking point: adds to `open` the transactions, from index `called` on, that are invoked
-    /// before the first open one ends, and lists those that can come next.
+    /// Builds the next backtracking point: adds to `open` the transactions, from index `called` on, that are invoked before the
+    /// first open one ends, and lists those that can come next. If one of those writes nothing that is read, it is the only
+    /// choice.
     fn frame(&self, mut open: Vec<usize>, mut called: usize) -> Frame {
         let ret = |txn: usize| self.transactions[txn].ret;
         while let Some(next) = self.transactions.get(called)
@@ -217,7 +220,8 @@ impl Search {
             })
     }
 
-    /// Places a transaction. Returns the versions that it overwrote, which `undo` needs.
+    /// Appends the transaction of index `at` to the linearization, making its writes the current versions. Returns the indices
+    /// of the versions that it overwrote, which `undo` needs.
     fn place(&mut self, at: usize) -> SmallVec<[usize; 4]> {
         let Transaction { reads, writes, ret, .. } = &self.transactions[at];
         reads.iter().for_each(|&read| self.versions[read].readers -= 1);

@@ -34,10 +34,11 @@ use crate::specification::Model;
 use crate::specification::queue::{Queue, QueueOp};
 use crate::specification::register::Symbol;
 
-/// The part of a drain's result that reports the queue empty. It is the symbol of null, which is never an element.
+/// The symbol that stands for a drain's last step, which finds the queue empty, where its other steps are named by their
+/// elements. It is the symbol of null, which is never an element.
 const EMPTY: Symbol = 0;
 
-/// The model `queue`.
+/// The model of a FIFO queue whose operations include `drain`, which the model `queue` is checked with.
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct DrainedQueue;
 
@@ -274,7 +275,8 @@ fn part(step: QueueOp) -> Symbol {
     if let QueueOp::Dequeue(element) = step { element } else { EMPTY }
 }
 
-/// Jobs with each drain split into its dequeues.
+/// The jobs of a plain queue that result from splitting each drain into its steps, with the origin of each. An indeterminate
+/// drain becomes one dequeue of any element for each enqueue.
 struct SplitJobs {
     jobs: Vec<Job<QueueOp>>,
     /// For each of `jobs`: the index of the original job and, for a step of a drain, its position in that drain.
@@ -325,8 +327,8 @@ impl SplitJobs {
         enqueues
     }
 
-    /// For each step of a drain: its job, the enqueue of its element, and the enqueue that was invoked last among the
-    /// drain's elements up to this step. Only elements with exactly one enqueue count.
+    /// For each step of a drain, three indices into `self.jobs`: the step, the enqueue of its element, and the enqueue that was
+    /// invoked last among the drain's elements up to this step. Only elements with exactly one enqueue count.
     fn steps(&self) -> impl Iterator<Item = (usize, Option<usize>, Option<usize>)> {
         let (enqueues, mut latest) = (self.enqueues(), None);
         (0..self.jobs.len()).filter(|&at| self.origins[at].1.is_some()).map(move |at| {
@@ -337,7 +339,8 @@ impl SplitJobs {
         })
     }
 
-    /// A drain that returns an element after one that was certainly enqueued later.
+    /// The first step of a drain that returns an element after one that was certainly enqueued later, as an
+    /// `out-of-order-dequeue` with the two enqueues.
     fn inverted(&self) -> Option<Unexplained> {
         self.origins.iter().find(|(_, nth)| nth.is_some())?;
         self.steps().find_map(|(job, own, latest)| {

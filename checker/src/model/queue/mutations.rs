@@ -14,8 +14,8 @@ use crate::anomaly::LOST_ENQUEUE;
 use crate::history::{Event, EventType, Operation, Outcome, elements};
 use crate::linearizability::modelled::SingleFault;
 
-/// All faults that can be injected into a queue's history. In each, `at` is the enqueue, and `other` is the dequeue or
-/// drain that returned its element.
+/// All faults that can be injected into a queue's history. In each, `at` is the enqueue, and `other` is the last dequeue or
+/// drain that returned its element, both as indices into `operations`.
 pub(in crate::model) fn candidates(operations: &[Operation<'_>]) -> Vec<SingleFault> {
     let acknowledged = || operations.iter().enumerate().filter(|(_, one)| one.outcome() == Outcome::Ok);
 
@@ -37,7 +37,8 @@ fn taken<'h>(operation: &Operation<'h>) -> &'h [Value] {
     }
 }
 
-/// Rewrites an operation's completion to reflect the fault.
+/// Rewrites `completion`, the response of `operation`, if that is the one which returned the element that `fault` loses: a
+/// dequeue fails instead, and a drain omits the element. `fault` holds indices into `operations`.
 pub(in crate::model) fn answer(
     fault: SingleFault,
     operations: &[Operation<'_>],

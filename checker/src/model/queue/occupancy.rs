@@ -76,7 +76,7 @@ struct Stay {
     taken: Option<usize>,
 }
 
-/// The elements of a queue, and when they were inside.
+/// A queue's jobs, indexed by element, from which it is computed when each element was in the queue.
 pub(crate) struct Occupancy<'j> {
     jobs: &'j [Job],
     /// All enqueues, required or optional.
@@ -152,7 +152,8 @@ impl<'j> Occupancy<'j> {
         Some(Unexplained { job: take.job, others, fault })
     }
 
-    /// The stays of the elements that are enqueued once, in order of time.
+    /// The non-empty stays of the elements that are enqueued once, in order of their start. An element that no required dequeue
+    /// returned stays forever, unless its enqueue is optional or an optional dequeue names it.
     fn stays(&self) -> Vec<Stay> {
         let stay = |(puts, takes): (&[Mark], &[Mark])| {
             let &[Mark { element, job: put, .. }] = puts else { return None };
@@ -172,7 +173,8 @@ impl<'j> Occupancy<'j> {
         stays
     }
 
-    /// The first job that found the queue empty when it cannot have been.
+    /// The first job to return that found the queue empty when it cannot have been, with the jobs that prove it. The anomaly is
+    /// `false-empty`, or `lost-enqueue` if the proof has only elements that were never dequeued.
     pub(crate) fn never_empty(&self) -> Option<Unexplained> {
         if self.found_empty.is_empty() {
             return None;
@@ -182,7 +184,8 @@ impl<'j> Occupancy<'j> {
         self.found_empty.iter().find(|&&job| !self.meets(job, &gaps)).map(|&job| self.filled(job, &stays))
     }
 
-    /// Whether a job overlaps one of the gaps.
+    /// Whether the job of index `job` overlaps one of `gaps`, the sorted closed intervals in which the queue can have been
+    /// empty.
     fn meets(&self, job: usize, gaps: &[(Moment, Moment)]) -> bool {
         let Job { call, ret, .. } = self.jobs[job];
         let next = gaps.partition_point(|&(_, last)| last < call);
@@ -223,8 +226,9 @@ impl<'j> Occupancy<'j> {
         gaps
     }
 
-    /// Proves that the queue was not empty during this job: by elements that were dequeued later if they suffice, else by
-    /// elements that were never dequeued, else by both.
+    /// Builds the violation for `job`, which found the queue empty although `stays` rule that out; panics if they do not. Uses
+    /// elements that were dequeued later if they suffice, else elements that were never dequeued, else both. The anomaly is
+    /// `lost-enqueue` in the second case, and otherwise `false-empty`.
     fn filled(&self, job: usize, stays: &[Stay]) -> Unexplained {
         let (taken, left): (Vec<&Stay>, Vec<&Stay>) = stays.iter().partition(|stay| stay.taken.is_some());
         let (later, never) = (taken.as_slice(), left.as_slice());
@@ -285,7 +289,9 @@ impl<'j> Occupancy<'j> {
         Some((jobs, &left[..lost]))
     }
 
-    /// The jobs that still need a search when no violation was found.
+    /// The jobs that still need a search when the rules found no violation, with drains split into dequeues. They are those on
+    /// repeated elements and on elements that stay while the queue may have been found empty, plus indeterminate dequeues and
+    /// those that found it empty. Empty if no element is enqueued twice or the queue was never found empty.
     pub(crate) fn undecided(&self) -> Vec<Job> {
         let is_repeated = |puts: &[Mark]| puts.len() > 1;
         if self.found_empty.is_empty() || !self.elements().any(|(puts, _)| is_repeated(puts)) {
@@ -342,7 +348,8 @@ fn own<'m>(marks: &mut &'m [Mark], element: Symbol) -> &'m [Mark] {
 }
 
 impl Occupancy<'_> {
-    /// The first dequeue to return an element that overtook another.
+    /// The first dequeue to return an element that overtook another, with the jobs that prove it. The anomaly is
+    /// `out-of-order-dequeue` if the other element is dequeued later, and `lost-enqueue` if it never is.
     pub(crate) fn overtaken(&self) -> Option<Unexplained> {
         let (mut taken, left): (Vec<Stay>, Vec<Stay>) =
             self.stays().into_iter().partition(|stay| stay.taken.is_some());

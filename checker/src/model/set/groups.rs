@@ -16,7 +16,8 @@ use crate::specification::Model;
 use crate::specification::register::Symbol;
 use crate::specification::set::{Elements, Set, SetOp};
 
-/// Relabels each add of an element that is added `once` with the first element of its group.
+/// Partitions into groups the elements for which `once` is true, which must mean added once and never removed. Replaces each of
+/// their adds in `jobs` by a `SetOp::AddLike` of its group's first element.
 pub(super) fn form(jobs: &mut [Job<SetOp>], once: impl Fn(Symbol) -> bool) {
     // Partition refinement: each read splits the groups.
     let mut group_of: HashMap<Symbol, usize> = HashMap::new();
@@ -49,7 +50,8 @@ pub(super) fn form(jobs: &mut [Job<SetOp>], once: impl Fn(Symbol) -> bool) {
     }
 }
 
-/// A set that counts the elements of each group.
+/// The set model for the search. Its state holds, for each group, only how many of its elements were added, and all other
+/// elements individually.
 pub(super) struct Grouped {
     /// The index of each group, by its first element.
     places: HashMap<Symbol, usize>,

@@ -102,7 +102,7 @@ impl<'j> Precedence<'j> {
         Self { jobs, elements, reads, ready: BinaryHeap::new() }
     }
 
-    /// Whether a read shows an element before any add of it was invoked.
+    /// Whether a read shows an element that is never added, or whose first add was invoked only after the read returned.
     pub(super) fn has_phantom(&self) -> bool {
         self.reads.iter().any(|read| {
             let is_late = |add: usize| self.jobs[add].call > self.jobs[read.job].ret;
@@ -110,7 +110,8 @@ impl<'j> Precedence<'j> {
         })
     }
 
-    /// Runs the topological sort. Returns a cycle, or a path that contradicts real time; `None` if there is neither.
+    /// Runs the topological sort. Returns a violation with the jobs of a cycle, or of a path that contradicts real time; `None`
+    /// if there is neither.
     pub(super) fn violation(mut self) -> Option<Unexplained> {
         // `due[n]` lists the elements that can appear once only n reads are unplaced.
         let mut due: Vec<Vec<Symbol>> = vec![Vec::new(); self.reads.len() + 1];
@@ -145,8 +146,9 @@ impl<'j> Precedence<'j> {
         self.cycle()
     }
 
-    /// Places an element's appearance after the read `after`, and wakes the reads that wait for the element. Returns
-    /// false if an add of the element was acknowledged before that moment, which is a violation.
+    /// Sets the moment at which the element `symbol` appears: the later of its first add's invocation and the earliest moment
+    /// of the read of index `after`. Advances the reads that wait for it. Returns false if an add of the element was
+    /// acknowledged before that moment, which is a violation.
     fn appear(&mut self, symbol: Symbol, after: Option<usize>) -> bool {
         let element = &mut self.elements[symbol];
         let call = element.first.map_or(END, |add| self.jobs[add].call);
@@ -158,7 +160,8 @@ impl<'j> Precedence<'j> {
         is_in_time
     }
 
-    /// Lets a read wait for the next element that has not appeared, or makes it ready.
+    /// Delays the read of index `at` past the shown elements that have appeared. Then makes it wait for the next one that has
+    /// not, or adds it to `self.ready` if all have.
     fn advance(&mut self, at: usize) {
         let read = &mut self.reads[at];
         while let Some(&symbol) = read.awaited.last() {

@@ -13,7 +13,7 @@ use crate::linearizability::modelled::Unexplained;
 use crate::specification::register::Symbol;
 use crate::specification::set::SetOp;
 
-/// The adds of one element, or its removes.
+/// The adds of one element, or its removes, as indices of jobs that are arranged for binary search by time.
 #[derive(Default)]
 struct Changes {
     /// Acknowledged changes, thinned so that both responses and invocations ascend. The last entry that returned before
@@ -35,7 +35,8 @@ impl Changes {
     }
 }
 
-/// The first read that contradicts an add or remove which had returned, and which nothing can have undone.
+/// The first read in `jobs` that contradicts an add or remove which had returned before its invocation, and which nothing can
+/// have undone. Considers only elements that are removed at some time. The result names the read and the changes that prove it.
 pub(super) fn stale_read(jobs: &[Job<SetOp>]) -> Option<Unexplained> {
     // For each element that is ever removed: its removes, then its adds.
     let mut removed: BTreeMap<Symbol, [Vec<usize>; 2]> = BTreeMap::new();

@@ -10,7 +10,8 @@
 //! acknowledged and several later reads all return 3, there is one cause: the +5 was lost.
 //!
 //! Lower and upper bounds share their code. A `side` is 0 for the lower bound and 1 for the upper bound, and indexes
-//! the pairs in this module. `bounds` defines the *excess* of a response over a bound.
+//! the pairs in this module. A response's *excess* is how far its sum lies inside the bound that the increments alone give.
+//! A correct counter's excess never shrinks. A *position* is an index into the counter's operations.
 
 pub(crate) mod bounds;
 mod culprits;
@@ -49,7 +50,8 @@ pub(crate) fn sum(value: &Value) -> Option<i128> {
     }
 }
 
-/// One job for each operation, at the same position.
+/// One job for each operation, at the same position. An operation that is neither an increment that may have applied nor a
+/// successful strong read gets an optional placeholder, which constrains nothing.
 fn jobs(operations: &[Operation<'_>]) -> Vec<Job<CounterOp>> {
     let job = |operation: &Operation<'_>| {
         let op = match (operation.f(), operation.outcome()) {
@@ -105,6 +107,7 @@ impl PossibleSums {
 
 /// A read of a sum that the counter can have had by then.
 struct EarlierSum {
+    /// The read's position.
     place: usize,
     sum: i128,
     /// What must be added to `sum` to bring it within its bounds; 0 if the read is correct.
@@ -133,10 +136,12 @@ fn earlier_sums(operations: &[Operation<'_>]) -> Option<Vec<EarlierSum>> {
     Some(reads)
 }
 
-/// The most known ranges that [`PossibleSums`] walks through to find the gaps between them.
+/// The most recorded ranges of sums that [`PossibleSums`] steps through to fill the gaps between them. If more lie ahead, it
+/// skips to the last.
 const MOST_RANGES: usize = 8;
 
-/// For each index into the observations, a summary of the excess over a [`Floor`] in the responses from that index on.
+/// For each index into the observations, the extremes of the *excess* (how far a sum lies inside one bound, negative if
+/// outside) among the responses from that index on. A last entry stands for no responses.
 struct LaterResponses(Vec<ExcessRange>);
 
 #[derive(Clone, Copy)]
@@ -233,7 +238,8 @@ pub(super) fn scan<'h>(operations: &[Operation<'h>]) -> Vec<Cause<'h>> {
 }
 
 impl<'h> Scan<'_, 'h> {
-    /// Checks each response against its bounds. Returns the causes that concern single responses, and the jumps.
+    /// Checks each response against the bounds from the increments and from earlier correct responses. Returns the causes of
+    /// the wrong responses from which the counter recovered, and the jumps, in order of invocation.
     fn sweep(&self) -> (Causes<'h>, Vec<LastingViolation>) {
         let (mut transient, mut jumps) = (Causes::default(), Vec::<LastingViolation>::new());
         let mut sweeps = [Sweep::new(&self.floors[0]), Sweep::new(&self.floors[1])];
@@ -302,8 +308,9 @@ impl<'h> Scan<'_, 'h> {
         at + self.observations[at..].partition_point(|later| later.call < self.observations[at].ret)
     }
 
-    /// Whether later responses stay as wrong as observation `at`, or recover. `bound` is the excess that earlier
-    /// responses proved.
+    /// Whether the violation at the observation of index `at` lasted. `Temporary` if a later response recovers, and otherwise
+    /// rated by whether a second response is wrong too. `bound` is the excess that earlier responses proved on the violated
+    /// side, if any.
     fn persistence(
         &self,
         at: usize,
@@ -321,8 +328,8 @@ impl<'h> Scan<'_, 'h> {
         Persistence::without_recovery(1 + usize::from(has_second), false)
     }
 
-    /// Whether one of the next responses has moved from observation `at` towards the correct sum by more than the
-    /// increments between them allow, as when a lagging replica catches up.
+    /// Whether one of the next `LOOKAHEAD` responses has moved from observation `at` towards the correct sum by more than the
+    /// increments between them allow, as when a lagging replica catches up. `side` is the bound that `at` violates.
     fn is_overtaken(&self, at: usize, side: usize) -> bool {
         let opposite = &self.floors[1 - side];
         let excess = opposite.least_excess(&self.observations[at]);
@@ -338,8 +345,9 @@ impl<'h> Scan<'_, 'h> {
         reaching.is_some_and(|later| floor.most_excess(later) < floor.least_excess(&seen))
     }
 
-    /// Whether a plain read returned an earlier sum of the counter, so that it may be only stale. `is_selection` is
-    /// true if some subset of the increments may add up to that sum.
+    /// Whether the violating response is a plain read of a sum that the counter had earlier and has since left, so that it may
+    /// be only stale. `is_selection` is true if some subset of the increments may add up to that sum. `jumps` are those found
+    /// so far.
     fn is_old_state(&self, violation: Violation, is_selection: bool, jumps: &[LastingViolation]) -> bool {
         let Violation { seen, side, shortfall } = violation;
         let is_too_low = side == 0;
@@ -354,8 +362,8 @@ impl<'h> Scan<'_, 'h> {
         seen.delta == 0 && once_existed && has_moved_on
     }
 
-    /// Whether responses follow observation `at`, and each of the next ones contradicts `before`, the excess that
-    /// earlier responses proved.
+    /// Whether some response is invoked after observation `at` ended, and each of the first `LOOKAHEAD` such responses violates
+    /// a bound. `before` has the excess that earlier responses proved for each side.
     fn stays_wrong(&self, at: usize, before: [Option<i128>; 2]) -> bool {
         let later = &self.observations[self.after(at)..];
         let mut next = later.iter().take(LOOKAHEAD);
@@ -363,8 +371,9 @@ impl<'h> Scan<'_, 'h> {
             && next.all(|later| (0..2).any(|side| Some(self.floors[side].most_excess(later)) < before[side]))
     }
 
-    /// The faults that fit a violation, if only this one response is wrong. The first fault names the anomaly. `None`
-    /// if the counter has jumped. `has_lagged` is true if an earlier read was found stale.
+    /// The faults that fit the violation at the observation of index `at`, if only this one response is wrong. The first fault
+    /// names the anomaly. `None` if the counter has jumped. `before` has the excess that earlier responses proved for each
+    /// side, `jumps` are those found so far, and `has_lagged` is true if an earlier read was found stale.
     fn transient(
         &self,
         at: usize,
@@ -416,7 +425,8 @@ impl<'h> Scan<'_, 'h> {
         Some(faults)
     }
 
-    /// The most by which a response can be off, given the one that it contradicts.
+    /// The greatest amount by which the violating response can be wrong: its distance from the opposite bound, as tightened by
+    /// the earlier response that it contradicts, if any.
     fn widest(&self, Violation { seen, side, shortfall }: Violation) -> i128 {
         let other = &self.floors[1 - side];
         other.most_excess(&seen) - shortfall.earlier.map_or(0, |earlier| other.least_excess(&earlier))
@@ -450,7 +460,8 @@ impl<'h> Scan<'_, 'h> {
         Cause { proof, ..culprits.cause(facts, seen.job) }
     }
 
-    /// The cause of a jump. If no increments match its size, all responses from the jump on are excluded.
+    /// The cause of a jump: the failed, repeated or lost increments that match its size, which later checks must then treat as
+    /// uncertain. If none match, later checks must ignore all responses from the jump on.
     fn permanent(&self, jump: LastingViolation) -> Cause<'h> {
         let LastingViolation { first, size, responses, .. } = jump;
         let (gap, seen) = (self.gap(first, size), first.seen);

@@ -20,9 +20,10 @@ use crate::history::Operation;
 /// The most pairs of a write and a read that misses it that a scan keeps in memory. The search handles the rest.
 pub(super) const MOST_MISSES: usize = 2_000_000;
 
-/// A read that misses a write.
+/// A read that misses a write, with the evidence about that miss. Each `usize` is an index into the object's operations.
 #[derive(Debug, Clone)]
 pub(super) struct Read {
+    /// The read itself.
     pub(super) place: usize,
     /// An earlier read that showed the write, if the write's acknowledgement does not prove that it came first.
     pub(super) witness: Option<usize>,
@@ -40,7 +41,7 @@ pub(super) struct Read {
     pub(super) lags_since: Option<usize>,
 }
 
-/// A write, and the reads that miss it.
+/// A write, the reads that miss it, and what became of it later. Each `usize` is an index into the object's operations.
 #[derive(Debug)]
 pub(super) struct Missed<'h> {
     pub(super) write: usize,
@@ -82,7 +83,8 @@ impl<'h> Missed<'h> {
         self.reads.split_at(at)
     }
 
-    /// The causes that fit some of the reads.
+    /// The kinds of defect (lag, a lost write, a repeated or failed write) that can explain why all of `reads` miss this write.
+    /// `reads` must not be empty. `persistence` says whether the write was seen again.
     fn causes(
         &self,
         operations: &[Operation<'_>],
@@ -99,7 +101,7 @@ impl<'h> Missed<'h> {
         })
     }
 
-    /// Whether these last misses have a cause other than lag.
+    /// Whether `last`, the write's last misses, show that it was undone and not merely read late. False if there are none.
     fn is_undone(&self, operations: &[Operation<'_>], last: &[Read]) -> bool {
         let persistence = if self.is_gone {
             Persistence::Permanent
@@ -113,7 +115,8 @@ impl<'h> Missed<'h> {
         self.part.map_or(Exclusion::Whole(read.place), |part| Exclusion::Part(read.place, part))
     }
 
-    /// The cause of one read's miss. `reads` is the number of reads that share the cause.
+    /// The cause of `read` missing this write, without exclusions. `reads` is the number of reads that share the cause, and
+    /// `persistence` says whether the write was seen again.
     fn cause(
         &self,
         operations: &[Operation<'_>],
@@ -171,7 +174,8 @@ impl<'h> Missed<'h> {
         }
     }
 
-    /// The cause of the last misses of a write that was undone. `first` is the read to use in the proof.
+    /// The one cause of `last`, the last misses of a write that was undone. `first` is the read to use in the proof. Later
+    /// checks must then treat the write as optional, where that is possible, or else ignore what those reads say about it.
     fn undone(&self, operations: &[Operation<'_>], last: &[Read], first: &Read) -> Cause<'h> {
         let mut cause = self.cause(operations, first, last.len(), Persistence::Permanent);
         cause.responses.extend(last.iter().map(|read| read.place));
@@ -221,7 +225,8 @@ fn passing_cause<'h>(operations: &[Operation<'_>], misses: &[PassingMiss<'_, 'h>
     Cause { exclusions, ..cause }
 }
 
-/// The causes of all misses in one object.
+/// The causes of all misses in one object, given each missed write with its reads. Those of temporary misses come first, then
+/// one for each undone write; each group is sorted by anomaly name. Causes with the same name and blamed operation are merged.
 pub(super) fn causes<'h>(operations: &[Operation<'h>], mut all: Vec<Missed<'h>>) -> Vec<Cause<'h>> {
     all.index_sort_by_key(|missed| missed.write);
 

@@ -29,7 +29,7 @@ struct Write<'h> {
     seen_by: Vec<usize>,
 }
 
-/// One string or register.
+/// The traced writes and the reads of one string or register.
 #[derive(Default)]
 struct Cell<'h> {
     register: Option<&'h Value>,
@@ -62,7 +62,7 @@ impl Write<'_> {
         operations[self.place].f() != "append"
     }
 
-    /// The read that shows it and ends last.
+    /// The index in `operations` of the last read to complete among those that show this write.
     fn last_read(&self, operations: &[Operation<'_>]) -> Option<usize> {
         last_to_end(operations, self.seen_by.iter().copied())
     }
@@ -115,7 +115,8 @@ impl<'h> Cell<'h> {
         })
     }
 
-    /// The writes that all of the last reads miss, if these are enough to show a permanent state.
+    /// The gone writes, as indexes into `self.writes`: those that each of the last few reads misses. Empty if there are too few
+    /// reads to show a permanent state, or if a put may have followed the last read.
     fn gone(&self, operations: &[Operation<'_>]) -> FxHashSet<usize> {
         let closing = &self.reads[self.reads.len().saturating_sub(Persistence::RESPONSES)..];
         let is_overwritten =
@@ -128,7 +129,8 @@ impl<'h> Cell<'h> {
         missed.reduce(|all, own| &all & &own).unwrap_or_default()
     }
 
-    /// For each write, the last read that shows it, or shows a write that replaced it.
+    /// For each of `self.writes`, the index in `operations` of the last read to complete that shows it, or that shows a put
+    /// invoked after it had taken effect.
     fn last_kept(&self, operations: &[Operation<'_>]) -> Vec<Option<usize>> {
         let mut kept = vec![None; self.writes.len()];
         // For each index, the last read that shows a put at that index or a later one.
@@ -146,12 +148,15 @@ impl<'h> Cell<'h> {
         kept
     }
 
-    /// An acknowledged write that may have replaced the value after this read.
+    /// The acknowledged put that completed last, if it did so after `read` was invoked and so may have replaced what that read
+    /// saw. Both are indexes into `operations`.
     fn put_after(&self, operations: &[Operation<'_>], read: usize) -> Option<usize> {
         self.last_put.filter(|&put| end(&operations[put]) > call(&operations[read]))
     }
 
-    /// A write that may have replaced the missed one, and that the last reads show or cannot have missed.
+    /// The index in `operations` of another put that may have replaced `missed`: one that may have taken effect after one of
+    /// the last few reads, or else the base of one of them, if that was not yet known to have taken effect when `missed` was
+    /// invoked.
     fn overwriter(&self, operations: &[Operation<'_>], missed: &Write<'_>) -> Option<usize> {
         let closing = || self.reads.iter().rev().take(Persistence::RESPONSES);
         let unread = closing().filter_map(|read| self.put_after(operations, read.place));
@@ -176,7 +181,8 @@ impl<'h> Cell<'h> {
         }
     }
 
-    /// The writes that reads miss. Empty if there are too many misses to keep.
+    /// Each write that some read misses, with those reads. A missed put represents the earlier writes that the same read
+    /// misses. Empty if there are more than `MOST_MISSES` misses.
     fn missed(&self, operations: &[Operation<'h>]) -> Vec<Missed<'h>> {
         let gone = self.gone(operations);
         let last_gone = gone.iter().copied().max();
@@ -253,7 +259,8 @@ impl<'h> Cell<'h> {
     }
 }
 
-/// The causes in one key of a store of strings. None are traced if a string can be split into writes in several ways.
+/// The causes of the wrong reads of one string, given the operations of its key: first the appends that were applied twice,
+/// then the missed writes. Empty if a string that was read can be split into writes in several ways.
 pub(super) fn of_string<'h>(operations: &[Operation<'h>]) -> Vec<Cause<'h>> {
     let (mut texts, mut cell) = (Texts::default(), Cell::default());
     let mut times: FxHashMap<&str, usize> = FxHashMap::default();
@@ -325,8 +332,8 @@ fn repeated_append<'h>(
     }
 }
 
-/// The steps of one kind in a transaction, each as a register and a value. Reads of its own writes are left out, and so
-/// are writes that it overwrites.
+/// The external reads (`kind` is `"r"`) or writes (`"w"`) in a transaction's list of steps, each as a register and a value. A
+/// read counts only if it is the first step on its register, and a write only if it is the last write of its register.
 pub(crate) fn steps<'h>(transaction: &'h Value, kind: &str) -> Vec<(&'h Value, &'h Value)> {
     let steps = transaction.as_array().map_or(&[][..], Vec::as_slice);
     let is_external = |at: usize, step: &Value| {
@@ -341,7 +348,7 @@ pub(crate) fn steps<'h>(transaction: &'h Value, kind: &str) -> Vec<(&'h Value, &
         .collect()
 }
 
-/// The causes in the registers of one object.
+/// The causes of the reads that miss a write, given the transactions on the registers of one `multi-register` object.
 pub(super) fn of_registers<'h>(operations: &[Operation<'h>]) -> Vec<Cause<'h>> {
     let mut writers: FxHashMap<(&Value, &Value), Vec<usize>> = FxHashMap::default();
     let writes = || {

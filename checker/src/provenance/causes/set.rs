@@ -17,7 +17,7 @@ use crate::history::{Event, Moment, Operation, Outcome, ValueKey};
 use crate::specification::register::{Symbol, symbol};
 use crate::specification::set::Elements;
 
-/// The adds of one element, or its removes.
+/// The adds of one element, or its removes, as indexes into the operations.
 #[derive(Default)]
 struct Writes {
     /// The writes that did not fail, in order of invocation.
@@ -131,7 +131,8 @@ impl<'o, 'h> Scan<'o, 'h> {
         Self { operations, elements, reads, ended }
     }
 
-    /// The last of these operations whose `moment` is earlier than `before`.
+    /// The last index in `all` whose operation has its `moment` (such as its invocation) earlier than `before`. `all` must be
+    /// sorted by that moment.
     fn last(&self, all: &[usize], moment: fn(&Operation<'_>) -> Moment, before: Moment) -> Option<usize> {
         all[..all.partition_point(|&at| moment(&self.operations[at]) < before)].last().copied()
     }
@@ -187,7 +188,8 @@ impl<'o, 'h> Scan<'o, 'h> {
         found.into_iter().map(|(write, reads)| self.aftermath(symbol, element, write, reads)).collect()
     }
 
-    /// What became of a write after these reads missed it.
+    /// Builds the `Missed` for the operation of index `write`, an add or remove of `element` that `reads` miss. Looks up the
+    /// last read that shows the write, the next write of the element, and a failed write that may have undone it.
     fn aftermath(&self, symbol: Symbol, element: &Element<'h>, write: usize, reads: Vec<Read>) -> Missed<'h> {
         let operations = self.operations;
         let is_add = operations[write].f() == "add";
@@ -226,7 +228,8 @@ impl<'o, 'h> Scan<'o, 'h> {
         }
     }
 
-    /// The elements that reads return more than once. If all later reads do, the add was applied twice.
+    /// One cause for each element that some read returns more than once, sorted by anomaly name. It blames the element's only
+    /// add as applied twice, unless a later read returns the element just once.
     fn repetitions(&self) -> Vec<Cause<'h>> {
         let mut causes = Vec::new();
         for (symbol, element) in (0..).zip(&self.elements) {

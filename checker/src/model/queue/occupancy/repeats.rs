@@ -15,7 +15,9 @@ use crate::anomaly::{DOUBLE_DEQUEUE, FALSE_EMPTY, LOST_ENQUEUE, OUT_OF_ORDER_DEQ
 use crate::history::Moment;
 
 impl Occupancy<'_> {
-    /// The jobs at fault in violations of this kind. It may miss some.
+    /// The indices of the jobs to blame for violations of the anomaly named `kind`: dequeues, or enqueues for `lost-enqueue`.
+    /// It may miss some, and is empty for an anomaly that is not a queue's. With `is_fifo`, the dequeue of a later element also
+    /// proves a loss.
     pub(crate) fn at_fault(&self, kind: &str, is_fifo: bool) -> Vec<usize> {
         let (taken, left): (Vec<Stay>, Vec<Stay>) =
             self.stays().into_iter().partition(|stay| stay.taken.is_some());
@@ -35,7 +37,8 @@ impl Occupancy<'_> {
         }
     }
 
-    /// The dequeues after the first of each element that was enqueued once.
+    /// The dequeues after the first of each element that was enqueued once. Skips an element whose first dequeue returned
+    /// before its enqueue was invoked.
     fn repeated_takes(&self) -> Vec<usize> {
         let again = self.elements().filter_map(|marks| match marks {
             ([put], [first, again @ ..]) if put.at <= first.at => Some(again),

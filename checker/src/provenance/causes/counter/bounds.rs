@@ -24,7 +24,8 @@ use crate::history::Moment;
 use crate::specification::Job;
 use crate::specification::counter::CounterOp;
 
-/// A response that shows the sum, or an increment.
+/// The interval and amounts of one operation: a read, or an increment. `delta` is what it adds, 0 for a read, and `job` is its
+/// position.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Span {
     pub(crate) job: usize,
@@ -35,7 +36,7 @@ pub(crate) struct Span {
     pub(crate) delta: i128,
 }
 
-/// The responses that show the sum, in order of their invocations.
+/// The successful reads and the acknowledged increments that report the sum before them, in order of invocation.
 pub(crate) fn observations(jobs: &[Job<CounterOp>]) -> Vec<Span> {
     let observation = |(job, &Job { ref op, call, ret, must }): (usize, &Job<CounterOp>)| match *op {
         CounterOp::Read(value) if must => Some(Span { job, call, ret, value, delta: 0 }),
@@ -49,7 +50,7 @@ pub(crate) fn observations(jobs: &[Job<CounterOp>]) -> Vec<Span> {
     all
 }
 
-/// Running totals of increments.
+/// For each increment in order of time, a moment of it (its invocation or its response) and the total of the deltas up to it.
 struct Totals(Vec<(Moment, i128)>);
 
 impl Totals {
@@ -137,7 +138,7 @@ impl Floor {
     }
 }
 
-/// By how much a response is below a bound.
+/// The positive amount by which a response violates a lower or upper bound, and where that bound comes from.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Shortfall {
     /// The earlier response from which the bound follows; `None` if it follows from the initial 0.
@@ -184,13 +185,16 @@ impl<'f> Sweep<'f> {
         (self.earlier, self.from_start) = ([None; 3], false);
     }
 
-    /// The least excess that all responses from now on must allow.
+    /// The least excess that all later responses must allow, given the correct ones recorded so far. `None` if the bounds were
+    /// discarded and no response has been recorded since.
     pub(super) fn excess(&self) -> Option<i128> {
         let earlier = self.earlier[2].map(|earlier| self.floor.least_excess(&earlier));
         earlier.max(self.from_start.then_some(0))
     }
 
-    /// The first bound that `seen` violates, if any. The caller must pass the responses in order of invocation.
+    /// By how much `seen` violates a bound, or `None` if it violates none. Tries the bounds from the recorded correct
+    /// responses, then that from the initial 0, and reports the first that is violated. The caller must pass the responses in
+    /// order of invocation.
     pub(crate) fn shortfall(&mut self, seen: &Span) -> Option<Shortfall> {
         let Self { floor, raises, open, earlier, from_start } = self;
         open.extend(std::iter::from_fn(|| raises.next_if(|add| add.call < seen.call).copied()));
@@ -207,7 +211,7 @@ impl<'f> Sweep<'f> {
     }
 }
 
-/// The same responses, in the order in which they ended.
+/// An iterator over `observations` in order of completion.
 pub(crate) fn by_end(observations: &[Span]) -> Peekable<std::vec::IntoIter<Span>> {
     let mut ended = observations.to_vec();
     ended.index_sort_by_key(|span| span.ret);

@@ -40,7 +40,8 @@ pub(super) struct Gap {
     pub(super) may_be_loss: bool,
 }
 
-/// By how much a response differs from the sums in a range.
+/// The gap between the sum that `seen` shows and the possible sums `low..=high`: its direction, and its least and greatest
+/// size. A sum inside the range counts as too high, with a least size that is not positive.
 pub(super) fn gap(seen: Span, (low, high): (i128, i128)) -> Gap {
     let sum = seen.value;
     let (sign, least, most) =
@@ -81,8 +82,9 @@ impl Culprits {
     }
 }
 
-/// The faults that fit a wrong sum. The first names the anomaly. `matched` are the faults for which increments of the
-/// right size exist.
+/// The faults that fit a wrong sum. The first names the anomaly. `matched` are the faults for which increments of the right
+/// size exist. `is_old_state` is true if the counter had that sum earlier, and `persistence` says whether later responses
+/// recovered.
 pub(super) fn fitting_faults(
     matched: &[CounterFault],
     is_old_state: bool,
@@ -112,7 +114,7 @@ fn is_sent_increment(operation: &Operation<'_>) -> bool {
 /// An increment's position among the operations, and its absolute amount.
 type Increment = (usize, i128);
 
-/// The increments of one counter, in order of invocation.
+/// The increments of one counter that were sent, indexed by outcome and sign for finding those that explain a gap.
 #[derive(Default)]
 pub(super) struct Increments<'o, 'h> {
     operations: &'o [Operation<'h>],
@@ -146,9 +148,9 @@ impl<'o, 'h> Increments<'o, 'h> {
         self.applied.bounds(end)
     }
 
-    /// The fault behind a sum that no selection of the increments invoked by then can have; `None` if a selection may
-    /// have it. Failed or later increments are blamed only if their amounts close the gap. If they explain just a part
-    /// of it, the fault is unknown.
+    /// The fault behind the sum in `gap` if no selection of the increments that were invoked by then and did not fail can have
+    /// it; `None` if one may. It is an applied failed increment or a future read if such increments close the gap. Otherwise it
+    /// is unknown if some selection of all increments may have the sum, and a phantom if none does.
     pub(super) fn origin(&self, gap: &Gap) -> Option<Culprits> {
         let (seen, none) = (gap.seen, Sums::default());
         if self.applied.explain(&none, seen.ret, seen.value) {
@@ -225,8 +227,8 @@ impl<'o, 'h> Increments<'o, 'h> {
         invoked.iter().rev().copied().filter(move |&(add, _)| add != seen.job)
     }
 
-    /// The faults that would permanently change the counter by the gap: failed increments that were applied, lost
-    /// increments, or repeated ones. `None` if no increments match.
+    /// The faults that would permanently change the counter by the gap, the likeliest first, with the increments for that one:
+    /// failed increments that were applied, lost increments, or repeated ones. `None` if no increments match.
     pub(super) fn permanent(&self, gap: &Gap) -> Option<Culprits> {
         let &Gap { seen, since, sign, .. } = gap;
         // Finds increments with one outcome and sign that add up to the gap. Those that ended after the counter was
@@ -294,8 +296,8 @@ impl<'o, 'h> Increments<'o, 'h> {
     }
 }
 
-/// The positions of a subset of `increments` whose sizes add up to the gap, preferring those that come first. `None` if
-/// the bounded search finds none.
+/// The ascending positions of a subset of `increments` whose sizes add up to an amount in `gap.least..=gap.most`, preferring
+/// those that come first. `None` if the bounded search finds none.
 fn selection(increments: impl Iterator<Item = Increment> + Clone, gap: &Gap) -> Option<Vec<usize>> {
     let largest = increments.clone().map(|(_, size)| size).max()?;
     let (mut increments, mut chosen, mut total) = (increments, Vec::new(), 0);

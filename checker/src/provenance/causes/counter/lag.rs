@@ -19,7 +19,9 @@ use crate::history::{Operation, Outcome};
 /// This many of the first and of the last wrong reads are searched for lag.
 const PROBED_READS: usize = 64;
 
-/// Adds an [`Absence`] to each cause in one counter, if lag may explain all its reads.
+/// Sets the [`Absence`] of each of one counter's `causes`: for a stale read, the longest lag that reads showed; for any other
+/// cause, how long the last reads miss an increment. Returns the causes unchanged if some response has a sum that lag cannot
+/// explain.
 pub(crate) fn with_absences<'h>(operations: &[Operation<'_>], mut causes: Vec<Cause<'h>>) -> Vec<Cause<'h>> {
     let Some(reads) = (!causes.is_empty()).then(|| earlier_sums(operations)).flatten() else { return causes };
 
@@ -44,8 +46,9 @@ pub(crate) fn with_absences<'h>(operations: &[Operation<'_>], mut causes: Vec<Ca
     causes
 }
 
-/// A lower bound on the lag of the last reads, assuming that they lag: they miss at least the last increment that was
-/// acknowledged before the final read. Indeterminate or overlapping increments can hide how much more they miss.
+/// The `Absence` of the last increment acknowledged before the last strong read, taking every strong read after it to miss it.
+/// This is a lower bound on the lag of the last reads, if they lag: indeterminate or overlapping increments can hide how much
+/// more they miss. `None` if there is no such read or increment.
 pub(crate) fn absence_of_last_increment(operations: &[Operation<'_>]) -> Option<Absence> {
     let reads = || operations.iter().filter(|operation| strong_result(operation, "read").is_some());
     let last_read = reads().next_back()?;
@@ -58,7 +61,8 @@ fn is_due_before(operation: &Operation<'_>, read: &Operation<'_>) -> bool {
     operation.f() == "add" && operation.outcome() == Outcome::Ok && operation.ret < Some(read.call)
 }
 
-/// The absence of the increment that the history's last reads miss. `None` unless each of them misses one.
+/// The `Absence` of the oldest increment that all of the last few `reads` miss, with the longest lag that other reads showed.
+/// `None` unless each of the last reads misses one. `reads` are the counter's strong reads in order of invocation.
 fn lasting_absence(reads: &[EarlierSum], operations: &[Operation<'_>]) -> Option<Absence> {
     let closing = reads.iter().rev().take(Persistence::RESPONSES);
     let missed_by_each: Option<Vec<_>> =
@@ -114,8 +118,8 @@ fn oldest_missed_increment<'h>(earlier: &EarlierSum, operations: &[Operation<'h>
     None
 }
 
-/// The lag that both the earliest and the latest wrong reads show: the smaller of the two. Lost increments accumulate,
-/// so they would inflate only the later one.
+/// The lag in nanoseconds that both the earliest and the latest wrong reads show: the smaller of the two groups' longest lags.
+/// Lost increments accumulate, so they would inflate only the later one. `None` if either group shows no lag.
 fn steady_lag_ns(reads: &[EarlierSum], operations: &[Operation<'_>]) -> Option<u64> {
     let behind = &reads[reads.iter().position(|read| read.difference != 0)?..];
 

@@ -14,9 +14,10 @@ use crate::finding::Facts;
 use crate::finding::facts::object::{CounterCause, CounterFault, ObjectFacts};
 use crate::history::{Operation, Outcome};
 
-/// A response that a check found wrong.
+/// A counter's response whose sum a check found wrong, with the sums that were allowed and the rule that it breaks.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct WrongSum {
+    /// The response's index among the counter's operations.
     pub(crate) place: usize,
     pub(crate) sum: i128,
     /// The least and the greatest sum that the check allows.
@@ -48,9 +49,10 @@ impl Rule {
     }
 }
 
-/// The cause of some responses.
+/// A diagnosed cause of wrong sums, kept so that other responses can be attributed to it.
 #[derive(Clone)]
 struct Known {
+    /// Whether the sums were too low.
     is_minimum: bool,
     cause: CounterCause,
     also_fits: Vec<&'static str>,
@@ -58,7 +60,8 @@ struct Known {
 }
 
 impl WrongSum {
-    /// Whether the sum is within its bounds once it is corrected by `size`: upwards if `is_minimum`, else downwards.
+    /// Whether the sum is within `self.expected` once it is corrected by `size`: upwards if `is_minimum` (the sum was too low),
+    /// else downwards.
     fn is_explained_by(&self, size: i128, is_minimum: bool) -> bool {
         let sum = if is_minimum { self.sum + size } else { self.sum - size };
         (self.expected.0..=self.expected.1).contains(&sum)
@@ -71,8 +74,8 @@ impl Known {
     }
 }
 
-/// The permanent causes that moved the counter in one direction. Each is the running total of their sizes, and an index
-/// into `Namer::known`.
+/// The permanent causes that moved the counter in one direction. Each entry has the total of the amounts by which this cause
+/// and the earlier ones moved it, and the cause's index in `Namer::known`.
 type Shifts = Vec<(i128, usize)>;
 
 pub(crate) struct Namer<'o, 'h> {
@@ -119,8 +122,9 @@ impl<'o, 'h> Namer<'o, 'h> {
         self.known.push(known);
     }
 
-    /// The cause of a wrong sum. `facts` turns the diagnosed `CounterCause` into the facts of the finding, which state the broken
-    /// rule.
+    /// The cause of a wrong sum: one that is already known if it fits, or else a new one, which may be remembered for later
+    /// calls. A loss is reported as divergence if another final read may include the increments. `facts` turns the diagnosed
+    /// `CounterCause` into the facts of the finding, which state the broken rule.
     pub(crate) fn cause(
         &mut self,
         wrong: WrongSum,
@@ -203,8 +207,9 @@ impl<'o, 'h> Namer<'o, 'h> {
         Known { is_minimum: sum < expected.0, cause, also_fits, culprit }
     }
 
-    /// Explains a sum by two faults: it includes failed increments, and lacks acknowledged ones. Returns the lost
-    /// increments, and the position of the first failed one. The provenance check reports the failed ones.
+    /// Explains the sum of the response `seen`, which is outside the range `expected`, by two faults: it includes failed
+    /// increments, and lacks acknowledged ones. Returns the lost increments, and the index of the first failed one among the
+    /// operations; `None` if no increments fit. The provenance check reports the failed ones.
     fn loss_beside_failure(&self, seen: Span, expected: (i128, i128)) -> Option<(Culprits, usize)> {
         let failed = self.increments.origin(&gap(seen, self.increments.range(seen.ret)))?.increments;
         let &first = failed.first()?;
