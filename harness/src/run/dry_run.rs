@@ -122,11 +122,11 @@ pub(crate) fn outlook_of_all(specs: &[TestSpec], at_a_time: u32) -> Vec<String> 
     let cases = cases.unwrap_or_default();
     let mut lines = vec![format!("{workloads}, {at_a_time} at a time: {minutes:.1} minutes of load{cases}")];
     let Some(Target::Endpoints(endpoints)) = specs.first().map(|spec| &spec.target) else { return lines };
-    let place = match &endpoints.table {
+    let location = match &endpoints.table {
         None => "growler-<run>-… are created, and removed at the end".to_owned(),
         Some(table) => format!("{table}, under run-specific keys that are removed at the end"),
     };
-    lines.extend([format!("target: {}", endpoints.values().join(", ")), format!("tables: {place}")]);
+    lines.extend([format!("target: {}", endpoints.values().join(", ")), format!("tables: {location}")]);
     lines.extend(on_aws(specs, endpoints));
     lines
 }

@@ -10,10 +10,10 @@ pub(crate) fn odd_shapes(counts: &ShapeCounts) -> Option<String> {
     for ((operation, what), count) in counts {
         by_shape.entry(what).or_default().push(format!("{count} × {operation}"));
     }
-    let told: Vec<_> =
+    let parts: Vec<_> =
         by_shape.iter().map(|(what, operations)| format!("{what} ({})", operations.join(", "))).collect();
-    (!told.is_empty())
-        .then(|| format!("nonstandard but harmless responses were accepted: {}", told.join("; ")))
+    (!parts.is_empty())
+        .then(|| format!("nonstandard but harmless responses were accepted: {}", parts.join("; ")))
 }
 
 #[cfg(test)]
@@ -28,7 +28,7 @@ mod tests {
             (("GetItem", "a number"), 1),
             (("PutItem", "no item"), 30),
         ]);
-        let told = odd_shapes(&counts).unwrap();
-        assert!(told.ends_with(": a number (1 × GetItem); no item (2 × DeleteItem, 30 × PutItem)"), "{told}");
+        let note = odd_shapes(&counts).unwrap();
+        assert!(note.ends_with(": a number (1 × GetItem); no item (2 × DeleteItem, 30 × PutItem)"), "{note}");
     }
 }

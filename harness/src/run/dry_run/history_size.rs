@@ -59,10 +59,10 @@ pub(crate) fn size_warnings(spec: &TestSpec) -> Vec<String> {
         ("in memory", in_memory * f64::from(footprint.memory_bytes), crate::memory::available()),
         ("on the disk", operations * f64::from(footprint.disk_bytes) * COPIES, free_disk(spec)),
     ];
-    let warning = |(place, needed, available): (&str, f64, Option<u64>)| {
+    let warning = |(location, needed, available): (&str, f64, Option<u64>)| {
         let [needed, available] = [needed, available? as f64].map(|bytes| bytes / 1e9);
         (needed > available).then(|| format!(
-            "warning: the history may not fit {place}: checking about {operations:.0} operations ({basis}) takes about \
+            "warning: the history may not fit {location}: checking about {operations:.0} operations ({basis}) takes about \
              {needed:.1} GB, and {available:.1} GB are available; lower --time or --rate, or use `growler watch`, which \
              checks in windows"
         ))

@@ -187,8 +187,8 @@ impl Bursts {
     /// Starts one burst, with its clients divided among these nodes. Each client sends `operations`. `is_early` means that the
     /// nodes have not returned yet.
     fn order(&self, nodes: &[usize], operations: usize, is_early: bool) {
-        for (place, node) in nodes.iter().enumerate() {
-            let clients = self.settings.clients.saturating_sub(place).div_ceil(nodes.len());
+        for (position, node) in nodes.iter().enumerate() {
+            let clients = self.settings.clients.saturating_sub(position).div_ceil(nodes.len());
             self.nodes[*node].orders.send_replace(Order { clients, operations, is_early });
         }
     }

@@ -129,9 +129,9 @@ impl Run {
     pub(super) fn note_marks(&mut self, marks: std::io::Result<Marks>) {
         match marks {
             Ok(marks) => {
-                let told = marks.end();
+                let annotations = marks.end();
                 if let Some(plan) = &mut self.notes.plan {
-                    for (index, mark) in told {
+                    for (index, mark) in annotations {
                         plan.faults.insert(index.min(plan.faults.len()), mark);
                     }
                 }
