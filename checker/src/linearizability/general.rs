@@ -15,7 +15,7 @@
 //! | relaxed `sweep` | every partial order, as if indeterminate jobs could repeat | not linearizable |
 //! | greedy `sweep` | one partial order, extended by the shortest chain of jobs | linearizable |
 //!
-//! All walk the history in real-time order, and place a job only when it returns or another job needs it: Lowe's
+//! All walk the history in real-time order, and apply a job only when it returns or another job needs it: Lowe's
 //! just-in-time linearization ("Testing for linearizability", 2017).
 //!
 //! Without a [`Guide`] the engine is exact for every model; with one it is exact if the guide's claims are true. The
@@ -43,7 +43,7 @@ use crate::specification::{Model, NextSteps};
 /// What an engine may spend on one object.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Limits {
-    /// Attempts to place an operation in a configuration.
+    /// Attempts to apply an operation in a configuration.
     pub steps: u64,
     /// Bytes of live configurations.
     pub bytes: u64,
@@ -66,7 +66,7 @@ pub enum Exhausted {
     Bytes,
 }
 
-/// The answer of a search.
+/// The conclusion of a search: there is an order, there is none, or a limit was reached first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Answer {
     /// There is an order that explains everything.
@@ -87,14 +87,14 @@ pub enum Answer {
     },
 }
 
-/// The result of a search.
+/// The conclusion of a search, its cost, and the order found or where it got stuck. `S` is the model's state.
 #[derive(Debug)]
 pub struct Outcome<S> {
     /// The answer.
     pub answer: Answer,
     /// The steps that it took.
     pub steps: u64,
-    /// If there is no order: the job that could not be placed, and some of the states in which it was last tried. These
+    /// If there is no order: the job that could not be applied, and some of the states in which it was last tried. These
     /// are hints for a counterexample, not a proof.
     pub stuck: Option<(JobId, Vec<S>)>,
     /// An order, if one was found. Optional jobs that did not take effect are left out.
@@ -123,7 +123,7 @@ pub trait Guide<M: Model> {
         false
     }
 
-    /// Whether `job` leaves the same state wherever it takes effect.
+    /// Whether `job` leaves the same state in whichever state it takes effect. Unlike a blind job, it may have a precondition.
     fn is_constant(&self, _job: JobId) -> bool {
         false
     }
@@ -141,7 +141,8 @@ pub struct Unguided;
 
 impl<M: Model> Guide<M> for Unguided {}
 
-/// Announces steps that a search is about to take, so that a model in another process can be asked for all at once.
+/// A callback that is given the steps a search is about to take, so that a model in another process can compute them in one
+/// batch.
 pub(crate) type Prefetch<'a, M> = &'a dyn Fn(NextSteps<'_, <M as Model>::State, <M as Model>::Op>);
 
 /// The problem that all searches share.
@@ -158,7 +159,7 @@ impl<'a, M: Model> Input<'a, M> {
         Self { model, initial, jobs, timeline: Timeline::of(model, jobs), prefetch: None }
     }
 
-    /// The same problem for a model whose steps are requests.
+    /// The same problem for a model whose steps are requests; searches pass their upcoming steps to `prefetch`.
     pub(crate) fn with_prefetch(self, prefetch: Prefetch<'a, M>) -> Self {
         Self { prefetch: Some(prefetch), ..self }
     }

@@ -154,7 +154,7 @@ fn decide(jobs: &[Job<RegisterOp>], values: usize, limits: Limits) -> Result<Ans
     })
 }
 
-/// The plain reads of each value, in order of their calls.
+/// The mandatory plain reads of each value other than absence, in order of their calls.
 fn reads(facts: &Facts<'_>) -> Groups<Symbol, JobId> {
     let read = |at: JobId| match facts.job(at).op {
         RegisterOp { need: Need::Is(value), set: None } if value != ABSENT && facts.taken[at] => {

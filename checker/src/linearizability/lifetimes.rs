@@ -49,7 +49,7 @@ struct Lifetime {
     coveted: bool,
 }
 
-/// What each job does, as far as the guide cares.
+/// What the guide knows of one job: whether it is a free write, whether it writes, and the value if it writes blindly.
 #[derive(Debug, Clone, Copy)]
 struct Role {
     free: bool,

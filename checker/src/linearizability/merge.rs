@@ -34,20 +34,21 @@ pub(crate) struct ObjectReport {
     pub(crate) certificate_steps: u64,
 }
 
-/// Exclusions do not affect operations that returned before this moment. `None` if no such moment is known.
+/// A moment such that exclusions do not affect the operations that returned before it. `None` if no such moment is known.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Unaffected(Option<Moment>);
 
 impl Unaffected {
     pub(crate) const ALL: Self = Self(Some(END));
 
-    /// Records an exclusion that may affect the operations that returned from `position` on. `None`: it may affect any.
+    /// Records an exclusion that may affect the operations that returned at or after the event at `position` in the history.
+    /// With `None`, it may affect any operation.
     pub(crate) fn limit(&mut self, position: Option<usize>) {
         self.0 = self.0.min(position.map(Moment::of));
     }
 }
 
-/// One object's results by kind of observation.
+/// One object's results for each kind of observation: reads, conditions and old images.
 #[derive(Debug)]
 pub(crate) struct FacetResults {
     /// Whether reads, conditions and images are each valid alone.
@@ -115,7 +116,8 @@ pub(crate) trait CheckedObject {
     fn spans(&self) -> Box<dyn DoubleEndedIterator<Item = Span> + '_>;
 }
 
-/// The finding for a search that got stuck `at` this moment, before any shrinking: its proof is the whole object.
+/// The `nonlinearizable` finding for a search that got stuck at the moment `at`, without minimisation: it cites all the
+/// object's operations and blames the response nearest to `at`. Panics if the object has no operations.
 pub(crate) fn plain_finding(object: &dyn CheckedObject, at: Moment) -> Finding {
     let indexes: Vec<u64> = object.spans().map(|span| span.index).collect();
     let nearest = object.spans().min_by_key(|span| span.ret.since(at).max(at.since(span.ret)));
@@ -133,7 +135,8 @@ pub(crate) fn are_stale_reads(findings: &[Finding]) -> bool {
     !findings.is_empty() && findings.iter().all(|finding| finding.name() == STALE_READ)
 }
 
-/// The result for the rest of an object, if it has a further violation and no budget is left to prove it.
+/// The `Unknown` result (out of steps, from the start up to `at`) for an object that has a further violation at the moment
+/// `at`, but no budget left to prove it.
 pub(crate) fn unproved(at: Moment) -> Answer {
     Answer::Unknown { from: Moment::START, to: at, why: Exhausted::Steps }
 }
@@ -230,7 +233,7 @@ fn unchecked(object: &dyn CheckedObject, facet: Facet) -> String {
     format!("{}: too many {what} are wrong to check the rest for other anomalies", named(object.key()))
 }
 
-/// Says which object and which window could not be decided, and why.
+/// The message that `object` is undecided between the moments `from` and `to`, and which budget ran out.
 fn undecided(object: &dyn CheckedObject, from: Moment, to: Moment, why: Exhausted) -> String {
     let mut window = object.spans().filter(|span| span.call <= to && span.ret > from);
     let first = window.next().map_or(0, |span| span.index);

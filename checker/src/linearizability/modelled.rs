@@ -140,7 +140,7 @@ pub trait Vocabulary: Model<Op: Send + Sync> + Send + Sync {
         names: &mut Names<'h>,
     ) -> Result<Option<Said<Self::Op>>, VocabularyError>;
 
-    /// Splits the operations of one key into independent objects.
+    /// Splits the operations of one key into independent objects. By default they form one object.
     fn split<'h>(&self, operations: Vec<Operation<'h>>) -> Vec<Vec<Operation<'h>>> {
         vec![operations]
     }
@@ -152,11 +152,12 @@ pub trait Vocabulary: Model<Op: Send + Sync> + Send + Sync {
         calls.iter().map(|call| times[call] > 1).collect()
     }
 
-    /// Changes what weakening leaves of an object's operations, where that depends on all of them.
+    /// Adjusts the translations of all of an object's operations, where what weakening leaves of one depends on the others. By
+    /// default it does nothing.
     fn refine(&self, _said: &mut [&mut Said<Self::Op>]) {}
 
-    /// The parts that a call's result reports on, such as a list's elements or the registers read. A result that is wrong
-    /// about one part is still trusted for the rest. `all` are the object's calls.
+    /// The symbols of the parts that `call`'s result reports on, such as a list's elements or the registers read; none by
+    /// default. A result that is wrong about one part is still trusted for the rest. `all` are the object's calls.
     fn parts(&self, _call: &Self::Op, _all: &[&Self::Op]) -> Vec<Symbol> {
         Vec::new()
     }
@@ -172,8 +173,8 @@ pub trait Vocabulary: Model<Op: Send + Sync> + Send + Sync {
         None
     }
 
-    /// Whether a step may ask another process. Then the work after an object's first search gets only a small budget,
-    /// and `decide`, `tighten` and `narrowed` are not used.
+    /// Whether a step may be a request to another process. If so, the work after an object's first search gets only a small
+    /// budget, and `decide`, `tighten` and `narrowed` are not used.
     #[doc(hidden)]
     fn has_slow_steps(&self) -> bool {
         false
@@ -183,8 +184,8 @@ pub trait Vocabulary: Model<Op: Send + Sync> + Send + Sync {
     #[doc(hidden)]
     fn prefetch(&self, _steps: NextSteps<'_, Self::State, Self::Op>) {}
 
-    /// The indices of the jobs at fault in violations of this kind, as far as one pass finds them. Once enough
-    /// violations of the kind are listed, these are counted without proofs.
+    /// The indices of the jobs at fault in violations with the anomaly name `kind`, as far as one pass finds them. Once enough
+    /// violations of that kind are listed, these are counted without proofs.
     #[doc(hidden)]
     fn at_fault(&self, _jobs: &[Job<Self::Op>], _kind: &str) -> Vec<usize> {
         Vec::new()
@@ -214,12 +215,14 @@ pub trait Vocabulary: Model<Op: Send + Sync> + Send + Sync {
         self
     }
 
-    /// The single faults that [`Check::sensitivity`] can inject into an object's history.
+    /// The kinds of single wrong response that [`Check::sensitivity`] can inject into a copy of an object's `operations`, to
+    /// test whether the check detects them. None by default.
     fn faults(&self, _operations: &[Operation<'_>]) -> Vec<SingleFault> {
         Vec::new()
     }
 
-    /// Changes the `completion` of an operation of the object to what it would have been with this fault.
+    /// Injects `fault`: changes `completion`, the completion event of `operation`, to what it would have been with that fault.
+    /// `operations` are all those of the object. By default it does nothing.
     fn answer(
         &self,
         _fault: SingleFault,
@@ -235,7 +238,7 @@ pub trait Vocabulary: Model<Op: Send + Sync> + Send + Sync {
         VocabularyError::UnknownFunction { index, f, model: self.name() }
     }
 
-    /// The error for a value of the wrong shape.
+    /// The error for a value `found` in `operation` that does not have the shape that `expected` describes.
     fn shape(&self, operation: &Operation<'_>, expected: &'static str, found: &Value) -> VocabularyError {
         let (index, f) = (operation.index, operation.f().to_owned());
         VocabularyError::Shape { index, f, model: self.name(), expected, found: found.to_string() }
@@ -409,7 +412,7 @@ impl<O> CheckedObject for Object<'_, O> {
 }
 
 impl<O: Clone> Entry<O> {
-    /// The operation as it was recorded.
+    /// The operation's job as recorded (not weakened).
     fn job(&self) -> Job<O> {
         Job { op: self.said.op.clone(), call: self.call, ret: self.ret, must: self.must }
     }
@@ -426,7 +429,7 @@ impl<O: Clone> Entry<O> {
 }
 
 impl<'h, O: Clone> Object<'h, O> {
-    /// All operations as they were recorded.
+    /// The jobs of the operations that constrain the order, as recorded (not weakened).
     pub(crate) fn jobs(&self) -> Vec<Job<O>> {
         self.entries.iter().map(Entry::job).collect()
     }

@@ -62,7 +62,8 @@ impl<F: Sync> Candidates<F> {
     }
 }
 
-/// The likely reason why a mutation was not detected.
+/// The likely reason why the mutation in the history `events` was not detected: no response shows a value, some operation is
+/// indeterminate, or else concurrency.
 fn why(events: &[Event]) -> &'static Reason {
     let count = |kind| events.iter().filter(|event| event.kind == kind).count();
     if events.iter().all(|event| event.kind == EventType::Invoke || event.value.is_null()) {

@@ -54,7 +54,7 @@ struct Item {
 
 const LIMITS: Limits = Limits { steps: 1_000_000, bytes: 1 << 26 };
 
-/// The minimum window length for a compaction.
+/// The minimum number of jobs in a window at which those that no longer matter are discarded.
 const SHORT: usize = 32;
 
 impl Monitor {
@@ -110,7 +110,8 @@ impl Item {
         self.window.push(op, moment);
     }
 
-    /// Records a completion and checks the window. Returns true if the completion makes a violation certain.
+    /// Records the `completion`, at `moment`, of the operation invoked at `call`, and checks the window unless it is `info`.
+    /// Returns true if it makes a violation certain. After that, or if a value was written twice, the key is no longer checked.
     fn complete(&mut self, invocation: &Event, call: Moment, completion: &Event, moment: Moment) -> bool {
         if self.is_settled {
             return false;
@@ -138,7 +139,8 @@ impl Item {
         false
     }
 
-    /// The job of an operation, given what is known so far; `None` if it constrains nothing or is an opaque refusal.
+    /// The job of the operation invoked at `call`, given its `completion` at `moment`, if any; interns its values. `None` if it
+    /// constrains nothing, is malformed, or is an opaque refusal.
     fn job(
         &mut self,
         invocation: &Event,
@@ -169,7 +171,7 @@ impl Item {
         self.open.clear();
     }
 
-    /// Discards the final prefix of the window, and the values that only it used.
+    /// Discards the window's jobs that no longer matter at `moment`, the current one, and renumbers the values still in use.
     fn forget(&mut self, moment: Moment) {
         let open = self.open.first().copied().unwrap_or(moment);
         self.window.forget(self.symbols.len(), open, LIMITS);

@@ -29,7 +29,7 @@ pub struct Unexplained {
     pub fault: Option<Fault>,
 }
 
-/// The description of an anomaly.
+/// A model's diagnosis of a violation: the anomaly's name, its explanation, and the job to blame.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Fault {
     /// The name of the anomaly.
@@ -41,7 +41,8 @@ pub struct Fault {
 }
 
 impl Unexplained {
-    /// An anomaly of this `kind`, for which the response of `job` is to blame.
+    /// A violation with the anomaly name `kind` and the explanation `why`, blamed on the response of `job`. `others` are the
+    /// other jobs of the counterexample.
     pub(crate) fn blaming(job: usize, others: Vec<usize>, kind: &'static str, why: &'static str) -> Self {
         Self { job, others, fault: Some(Fault { kind, why, denied: job }) }
     }
@@ -51,8 +52,9 @@ impl Unexplained {
     }
 }
 
-/// Finds the first mandatory job to return that observes a value which no job can have written by then. `brings` lists
-/// the values that an operation writes, and `shows` those that it observes.
+/// Finds the first mandatory job to return that observes a value which no job can have written by then, with that value's late
+/// writers. `brings` calls its second argument with each value that an operation writes, and `shows` with each that it
+/// observes.
 pub fn find<O, T: Copy + Eq + Hash>(
     jobs: &[Job<O>],
     brings: impl Fn(&O, &mut dyn FnMut(T)),

@@ -40,16 +40,15 @@ use crate::verdict::{Facet, Validity};
 
 /// How many members of a certificate are tested as the source of the wrong observation.
 const SUSPECTS: usize = 8;
-/// How many successive rollbacks are searched for a stale read before them.
+/// How many successive rollbacks (acknowledged writes that were undone) are searched for a stale read before them.
 const NESTED_ROLLBACKS: usize = 3;
 
 /// The kinds of observation that are checked separately, most trusted first.
 const FACETS: [Facet; 3] = [Facet::Reads, Facet::Conditions, Facet::Images];
 
-/// Checks all items of a history, each within its limits.
-///
-/// If a key is invalid only with several kinds of observation combined, it does not show which kind is wrong. If exactly
-/// one kind is invalid alone on other keys, that kind is suspected and such keys are checked again.
+/// Checks each item of a history within its `limits`, in parallel, and returns the reports in the order of `objects`. Early
+/// findings go to `interim`. If exactly one kind of observation is invalid alone on some keys, the keys that are invalid only
+/// in combination are checked again with that kind suspected.
 pub(crate) fn judge_all(
     objects: &[Object<'_>],
     engine: Engine,
@@ -78,7 +77,8 @@ pub(crate) fn judge_all(
     findings
 }
 
-/// Checks one item. `suspected` is the kind of observation that other keys implicate.
+/// Checks one item, excluding each anomaly and continuing, and returns its findings and the result for the rest. `suspected` is
+/// the kind of observation that other keys implicate. Early findings go to `interim`.
 fn judge(
     object: &Object<'_>,
     engine: Engine,
@@ -195,8 +195,8 @@ impl CheckProgress {
         Self { budget, denied: Vec::new(), lags: false, same_until: Unaffected::ALL }
     }
 
-    /// Records the facet that a finding denied, and limits `same_until` to what its exclusions cannot affect. Does not
-    /// change `object`.
+    /// Records the facet that `found` denied, and lowers `same_until`, the moment before which exclusions affect no operation.
+    /// Does not change `object`.
     fn exclude(&mut self, object: &Object<'_>, found: &Classified) {
         for &Denied { op, facet } in &found.excluded {
             // An observation matters only from the operation's return, but a condition also determines its effect.
@@ -212,7 +212,8 @@ impl CheckProgress {
         }
     }
 
-    /// Searches for an order, ignoring the kinds of observation in `ignored`.
+    /// Searches for an order without the `ignored` kinds of observation, and charges the steps to the budget. The solution's
+    /// suspects are indexes into `object.entries`.
     fn solve(&mut self, object: &Object<'_>, ignored: &[Facet], engine: Engine, limits: Limits) -> Solution {
         let (problem, places) = Problem::without(object, ignored);
         let mut solution = problem.solve(engine, limits);
@@ -221,7 +222,7 @@ impl CheckProgress {
         solution
     }
 
-    /// Whether the object has no order even if every read may lag.
+    /// Whether a trial shows that the object has no order even if every read may lag. False if the trial is undecided.
     fn refutes_lag(&mut self, object: &Object<'_>, engine: Engine) -> bool {
         if self.lags {
             return false;

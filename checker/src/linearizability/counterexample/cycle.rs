@@ -34,7 +34,8 @@ pub(crate) struct Blocks<'b, 'h> {
 /// The maximum length of a chain of conditional writes to follow.
 pub(super) const LONGEST_CHAIN: usize = 10_000;
 
-/// The shortest cycle among the members' blocks; empty if there is none.
+/// A cycle of two blocks among the members, as its two precedences; empty if there is none. `writers` maps each value to the
+/// entries that write it.
 pub(crate) fn find(object: &Object<'_>, writers: &Buckets, members: &[usize]) -> Vec<Precedence> {
     let blocks = Blocks::new(object, writers, members);
     let mut graph: DiGraph<(), (usize, usize)> = DiGraph::new();
@@ -138,7 +139,7 @@ impl<'b, 'h> Blocks<'b, 'h> {
         }
     }
 
-    /// Whether a value was written by one operation only.
+    /// Whether `value` is not absence and was written by exactly one operation.
     fn is_once(&self, value: Symbol) -> bool {
         value != ABSENT && self.writers.of(value).len() == 1
     }

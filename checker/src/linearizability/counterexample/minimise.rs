@@ -17,14 +17,15 @@ use crate::linearizability::general::{Answer, Limits};
 
 /// One attempt may use the remaining budget divided by this, since attempts are many and mostly small.
 const ATTEMPT_SHARE: u64 = 8;
-/// The most members of an attempt whose result is remembered.
+/// The size of the largest set of members whose result is cached.
 const REMEMBERED: usize = 16;
 
-/// Checks a set of members with all others weakened, and also returns its cost in steps.
+/// A function that checks the history within the limits, with all but the given members weakened. It returns the result and its
+/// cost in steps.
 pub(crate) trait Prove: FnMut(&[usize], Limits) -> (Answer, u64) {}
 impl<P: FnMut(&[usize], Limits) -> (Answer, u64)> Prove for P {}
 
-/// A proof function, with its remaining budget and the steps used.
+/// Minimises proofs with the function `prove`, within a budget of steps.
 pub(crate) struct Minimiser<P> {
     prove: P,
     limits: Limits,
@@ -115,7 +116,8 @@ impl<P: FnMut(&[usize], Limits) -> (Answer, u64)> Minimiser<P> {
         members.truncate(high);
     }
 
-    /// An irreducible subset of `entries`, which must be a proof. Of two interchangeable entries, the first is kept.
+    /// An irreducible subset of `entries`, which must be a proof. Of two interchangeable entries, the first is kept. If the
+    /// budget runs out, the result may be all of `entries`, and is not marked irreducible.
     pub(crate) fn core(&mut self, entries: &[usize]) -> Core {
         let mut members = Vec::new();
         self.explain(&mut Vec::new(), false, entries, &mut members);

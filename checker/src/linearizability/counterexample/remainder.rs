@@ -30,7 +30,7 @@ pub(crate) const MOST: usize = 64;
 /// The rounds after which a whole facet is excluded.
 const ROUNDS: usize = 3;
 
-/// Responses that can be wrong in the same way.
+/// A class of responses that can be wrong in the same way.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Kind<'h> {
     /// It shows a value although no write of that value had begun, apart from failed ones. The flags say whether such a
@@ -82,7 +82,8 @@ impl<'o, 'h> ValueFacts<'o, 'h> {
         Self { object, writes, known, failed, last_write }
     }
 
-    /// The kind of an entry's observation, unless such observations are never excluded in bulk.
+    /// The kind of `entry`'s observation of `facet`. `None` if it has no such observation, or one that is never excluded in
+    /// bulk.
     fn of(&self, entry: &Entry, facet: Facet) -> Option<Kind<'h>> {
         let is_unwritten = entry.saw().is_some_and(|value| Some(self.writes[value as usize].0) > entry.ret);
         entry.says(facet).then_some(())?;
@@ -231,8 +232,8 @@ impl<'o, 'h> Remainder<'o, 'h> {
         self.left.to_mut().set_aside(alike.into_iter().map(|op| (op, facet)));
     }
 
-    /// Returns the findings and the remaining history. If any reads were excluded in bulk, all reads are excluded now,
-    /// and the last finding records that.
+    /// Returns the findings and the remaining history. If any reads were excluded in bulk, all reads are excluded now, and the
+    /// last finding records that.
     pub(crate) fn finish(mut self) -> (Vec<Finding>, Cow<'o, Object<'h>>) {
         if let Some((last, _)) = self.findings.last_mut().filter(|_| self.has_fewer_reads) {
             last.anomaly.dropped.push(Dropped::whole(None, Facet::Reads));

@@ -104,7 +104,7 @@ impl<'o, 'h> Weakening<'o, 'h> {
         }
     }
 
-    /// Like [`Weakening::problem`], but without one facet of one member.
+    /// Like [`Weakening::problem`], but ignores `facet`, one part of the response of the member `at`.
     pub(crate) fn problem_without(&mut self, members: &[usize], (at, facet): (usize, Facet)) -> Problem {
         self.ignored = Some((at, facet));
         let says_nothing = without(self.object.entries[at], facet).is_none();
@@ -198,14 +198,14 @@ impl<'o, 'h> Weakening<'o, 'h> {
         self.window.sort_unstable();
     }
 
-    /// The weakened timed writes of a value in the window.
+    /// The weakened timed writes of `value` in the window, each as the value and the entry's index.
     fn timed(&self, value: Symbol) -> &[(Symbol, usize)] {
         let from = self.window.partition_point(|&(other, _)| other < value);
         let count = self.window[from..].partition_point(|&(other, _)| other == value);
         &self.window[from..from + count]
     }
 
-    /// Assigns a value its *name*, the symbol that stands for it in the problem being built, unless it has one.
+    /// Assigns `value` its *name*, the symbol that stands for it in the problem being built, unless it has one.
     fn name(&mut self, value: Symbol) {
         if self.is_named(value) {
             return;
@@ -227,7 +227,7 @@ impl<'o, 'h> Weakening<'o, 'h> {
         self.is_marked(value) && self.marks[value as usize].name.is_some()
     }
 
-    /// Whether the value has a name in this round, or a chain passes through it.
+    /// Whether the problem being built has a symbol for `value`, or a chain passes through it.
     fn is_marked(&self, value: Symbol) -> bool {
         self.marks[value as usize].round == self.round
     }
@@ -247,7 +247,8 @@ impl<'o, 'h> Weakening<'o, 'h> {
         }
     }
 
-    /// Marks every value on which the values in `wanted[next..]` depend. Returns the index at which to resume.
+    /// Marks the values from which weakened writes lead to those in `wanted[next..]`, the values that some job needs. This may
+    /// extend `wanted`; returns its final length, the index at which to resume.
     fn trace(&mut self, mut next: usize) -> usize {
         // By index: the list grows.
         while let Some(&value) = self.wanted.get(next) {
@@ -271,8 +272,8 @@ impl<'o, 'h> Weakening<'o, 'h> {
         next
     }
 
-    /// Follows the conditions of weakened writes backwards from `need`, and marks the values passed. The first value that
-    /// is already marked, or has no `source`, becomes wanted.
+    /// Follows the conditions of weakened writes backwards from `need`, and marks the values passed. The first value that is
+    /// already marked, or has no single untimed weakened write, is added to `wanted`, the values whose writes become jobs.
     fn pass(&mut self, mut need: Need) {
         while let Need::Is(value) = need {
             self.work += 1;
@@ -287,8 +288,8 @@ impl<'o, 'h> Weakening<'o, 'h> {
         }
     }
 
-    /// For each opaque member, marks as wanted the value of one untimed blind write that is otherwise unused. Returns
-    /// false if there are too few such writes.
+    /// For each opaque member, adds to the problem the value of one untimed blind write that is otherwise unused. Returns false
+    /// if there are too few such writes.
     fn want_spare_writes(&mut self, members: &[usize]) -> bool {
         let entries = &self.object.entries;
         let opaque = |at: &&usize| matches!(self.member(**at).op.need, Need::Not(_));
@@ -310,7 +311,7 @@ impl<'o, 'h> Weakening<'o, 'h> {
         wanted == 0
     }
 
-    /// Adds the weakened writes of the wanted values.
+    /// Appends to `jobs` the weakened writes of the values that some job needs, with each chain merged into one job.
     fn bring(&self, jobs: &mut Vec<Job<RegisterOp>>) {
         for &value in &self.wanted {
             let Some(mut need) = self.source(value) else {
@@ -329,7 +330,7 @@ impl<'o, 'h> Weakening<'o, 'h> {
         }
     }
 
-    /// The operation with the problem's names for its values. All irrelevant values share one name.
+    /// `op` with its values renumbered to the symbols of the problem being built. All irrelevant values share one symbol.
     fn renamed(&self, op: RegisterOp) -> RegisterOp {
         let other = symbol(self.named.len());
         op.renamed(|value| {
@@ -338,7 +339,7 @@ impl<'o, 'h> Weakening<'o, 'h> {
     }
 }
 
-/// The job of a weakened write that keeps its interval.
+/// The optional job of a weakened write that keeps its interval. `None` if the entry is not a write.
 fn in_time(entry: &Entry) -> Option<Job<RegisterOp>> {
     let (call, ret) = (entry.call, entry.ret.unwrap_or(END));
     Some(Job { op: bare(entry)?, call, ret, must: false })
@@ -427,7 +428,8 @@ impl Timed {
         }
     }
 
-    /// The entries that are open at some moment of a window, in order of their calls; those without an end come last.
+    /// The entries of the timed writes that are open at some moment from `from` to `to`, in order of invocation; indeterminate
+    /// ones come last.
     fn within<'t>(
         &'t self,
         object: &'t Object<'_>,
@@ -441,7 +443,7 @@ impl Timed {
         ended.chain(&self.endless[..begun(&self.endless)]).copied()
     }
 
-    /// Whether writes that ended before this moment can have left the value.
+    /// Whether timed writes that all ended before `moment` can have left `value` in the register.
     fn is_settled_at(&self, value: Symbol, moment: Moment) -> bool {
         self.settled[value as usize] < moment
     }

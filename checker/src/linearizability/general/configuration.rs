@@ -40,7 +40,7 @@ impl Layout {
         &row[1 + self.mask..]
     }
 
-    /// How many of the class with this lane have taken effect.
+    /// How many jobs of the class with this lane have taken effect in `row`.
     pub(super) fn count(self, row: &[u64], lane: usize) -> u32 {
         halves(self.counts(row)[lane / 2])[lane % 2]
     }
@@ -53,7 +53,7 @@ impl Layout {
         *word = u64::from(pair[0]) | u64::from(pair[1]) << 32;
     }
 
-    /// The same rows in a wider layout.
+    /// A copy of `rows`, which have this layout, in the layout `wider`. The added words are zero.
     pub(super) fn widen(self, rows: &[u64], wider: Self) -> Vec<u64> {
         let mut wide = Vec::with_capacity(rows.len() / self.stride() * wider.stride());
         for row in rows.chunks_exact(self.stride()) {
@@ -66,7 +66,7 @@ impl Layout {
     }
 }
 
-/// The two counts of a word.
+/// The low and the high 32 bits of `word`, in that order.
 #[expect(clippy::cast_possible_truncation, reason = "halves are what is wanted")]
 pub(super) fn halves(word: u64) -> [u32; 2] {
     [word as u32, (word >> 32) as u32]
@@ -126,7 +126,8 @@ impl Roles {
         }
     }
 
-    /// Whether `row` dominates `other`, given that they have the same state and contested jobs.
+    /// Whether `row` can continue in every way that `other` can: it has applied all the free jobs that `other` has, and no more
+    /// optional jobs or members of a class. The rows must agree on the state and on all other jobs.
     pub(super) fn dominates(&self, layout: Layout, row: &[u64], other: &[u64]) -> bool {
         let (mine, theirs) = (layout.mask(row), layout.mask(other));
         let bits =

@@ -9,7 +9,7 @@ use super::hash::{Index, mix};
 
 const NONE: u32 = u32::MAX;
 
-/// A set of rows in which none dominates another, in order of arrival.
+/// A set of rows in order of insertion. A row that a later one dominates stays stored, but is marked dead.
 #[derive(Debug, Default)]
 pub(super) struct ConfigurationSet {
     layout: Layout,
@@ -69,7 +69,7 @@ impl ConfigurationSet {
         self.rows[at * self.layout.stride()] = head;
     }
 
-    /// Whether the row at this place is still undominated.
+    /// Whether the row at index `at` is still undominated.
     pub(super) fn is_alive(&self, at: usize) -> bool {
         self.entries[at].1
     }
@@ -91,7 +91,7 @@ impl ConfigurationSet {
     }
 }
 
-/// The hash of what must be the same for one row to dominate another.
+/// The hash of what must be equal for one row to dominate another: the state, and the bits in `roles.contested`.
 fn hash_of_key(layout: Layout, row: &[u64], roles: &Roles) -> u64 {
     let bits = layout.mask(row).iter().zip(&roles.contested).map(|(mask, contested)| mask & contested);
     bits.fold(mix(0, u64::from(configuration::state(row))), mix)

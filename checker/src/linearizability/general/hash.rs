@@ -19,7 +19,7 @@ pub(super) fn finish(hash: u64) -> usize {
 /// An open-addressing hash table of item numbers. The caller stores the items and supplies the equality test.
 #[derive(Debug, Default)]
 pub(super) struct Index {
-    /// The generation in which a place was taken, and by which number.
+    /// The slots: for each, the generation in which it was filled, and the number stored in it.
     places: Vec<(u32, u32)>,
     generation: u32,
     taken: usize,

@@ -20,7 +20,7 @@ pub(super) struct OpenWrite {
     pub(super) must: bool,
 }
 
-/// The open jobs at one moment of the walk.
+/// The jobs that are open at one moment of the sweep, with their slots and lanes.
 #[derive(Debug, Default)]
 pub(super) struct OpenJobs {
     pub(super) layout: Layout,
@@ -71,7 +71,8 @@ impl OpenJobs {
         self.writes.insert(at, write);
     }
 
-    /// Counts one more invoked member of a class, and returns its lane. Widens the layout if uses are `counted`.
+    /// Counts one more invoked member of `class`, and returns its lane. A new class widens the layout if `counted`, that is, if
+    /// rows hold counts of uses.
     pub(super) fn supply(&mut self, class: usize, counted: bool) -> usize {
         // Classes are numbered in call order, so the lanes are sorted.
         let found = self.lanes.binary_search_by_key(&class, |&(other, _)| other).ok();

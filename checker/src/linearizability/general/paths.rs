@@ -10,7 +10,7 @@ use super::configuration::Link;
 /// The empty path.
 pub(super) const START: Link = u32::MAX;
 
-/// Fewer links than this are not worth a collection.
+/// The minimum number of links at which the arena is compacted.
 const FEW: usize = 1 << 16;
 
 #[derive(Debug)]
@@ -43,12 +43,12 @@ impl<T: Copy> PathArena<T> {
         order
     }
 
-    /// Whether the arena has grown enough for a collection.
+    /// Whether the arena should be compacted: it has at least `FEW` links, and has doubled since the last collection.
     pub(super) fn is_due(&self) -> bool {
         self.links.len() >= FEW.max(2 * self.kept)
     }
 
-    /// Keeps only these paths, and renumbers them.
+    /// Discards the links that none of `paths` uses, and updates `paths` to the new link numbers.
     pub(super) fn collect(&mut self, mut paths: Vec<&mut Link>) {
         let mut moved = vec![START; self.links.len()];
         for path in &paths {

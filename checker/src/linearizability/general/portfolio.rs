@@ -31,13 +31,14 @@ const CHEAP: u64 = 6;
 /// The most steps for which the witness search may be stuck before the sweeps take a turn.
 const GRACE: u64 = 4_096;
 
-/// The first turn is also limited to this many steps per job, so that the sweeps refute a small problem soon.
+/// The first turn is limited to this many steps per job, so that the sweeps soon find a violation in a small problem.
 const GRACE_PER_JOB: u64 = 8;
 
-/// The exact sweep may take this many steps for each one of the other searches.
+/// The exact sweep's allowance of steps in a turn, as a multiple of that of another sweep.
 const EXACT_SHARE: u64 = 2;
 
-/// The turn of a sweep that is too slow (see `Portfolio::should_yield`) is divided by this.
+/// The divisor that shortens the turn of a sweep that is too slow to catch up within the budget (see
+/// `Portfolio::should_yield`).
 const YIELDING: u64 = 4;
 
 /// Timing says little about optional jobs, so the ranking by timing is used only if at most one job in this many is
@@ -88,7 +89,7 @@ fn suits_timing<M: Model>(input: &Input<'_, M>) -> bool {
     input.jobs.iter().filter(|job| !job.must).count() <= input.jobs.len() / JOBS_PER_OPTIONAL
 }
 
-/// The searches that can still answer.
+/// The searches that are still running, with their shared budget and the steps that they have used.
 struct Portfolio<'a, M: Model> {
     /// The witness searches. The one with the fewest steps per return is first.
     witness_searches: Vec<WitnessSearch<'a, M>>,
@@ -123,8 +124,8 @@ impl<M: Model> Portfolio<'_, M> {
         Some(Outcome { answer, steps: self.steps, stuck: None, order: None })
     }
 
-    /// Gives the slower witness search one turn, and then runs the faster one until it is stuck. Which is faster is
-    /// decided again every `GRACE` steps. Returns the order, if either finds one.
+    /// Runs the slower witness search up to a total of `turn` steps, and then the faster one until it has been stuck for `turn`
+    /// steps. Which is faster is decided again every `GRACE` steps. Returns the order, if either finds one.
     fn run_witness_searches(&mut self, turn: u64) -> Option<Vec<JobId>> {
         if let Some(order) = self.run_witness_search(1, turn, turn) {
             return Some(order);
@@ -141,8 +142,8 @@ impl<M: Model> Portfolio<'_, M> {
         }
     }
 
-    /// Runs the witness search at index `at` until it has been stuck for `patience` steps, or has taken `most` steps
-    /// since it was created. Returns the order, if it finds one.
+    /// Runs the witness search at index `at`, if any, until it has been stuck for `patience` steps or has taken `most` steps in
+    /// total. Returns the order, if it finds one. Drops it if it gives up, and drops some search if memory runs out.
     fn run_witness_search(&mut self, at: usize, patience: u64, most: u64) -> Option<Vec<JobId>> {
         let (before, bytes) =
             self.witness_searches.get(at).map(|witness| (witness.steps, witness.bytes()))?;
@@ -160,8 +161,8 @@ impl<M: Model> Portfolio<'_, M> {
         None
     }
 
-    /// Gives the sweep of this mode a turn. Returns the outcome if the sweep has an answer that is reliable for its
-    /// mode. A sweep that ends with an unreliable answer is dropped.
+    /// Runs the sweep of this mode, if any, up to a step total derived from `turn`. Returns its outcome if that is conclusive.
+    /// A relaxed sweep that finds an order, or a greedy one that finds none, proves nothing and is dropped.
     fn run_sweep(&mut self, mode: Mode, turn: u64) -> Option<Outcome<M::State>> {
         let at = self.sweeps.iter().position(|sweep| sweep.mode == mode)?;
         let before = self.sweeps[at].steps;
@@ -196,8 +197,8 @@ impl<M: Model> Portfolio<'_, M> {
         self.witness_searches.len() > 1 && sweep.projected_steps(self.to) > self.limits.steps
     }
 
-    /// Drops a search. A second witness search goes first. The exact sweep goes last, unless it is much larger than the
-    /// witness search.
+    /// Drops one search: the second witness search if there is one, else a relaxed or greedy sweep. Of the last two, the exact
+    /// sweep is kept unless it uses at least eight times the memory of the witness search.
     fn free_memory(&mut self) {
         if self.witness_searches.len() > 1 {
             self.witness_searches.pop();

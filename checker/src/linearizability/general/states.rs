@@ -17,7 +17,7 @@ use crate::specification::{Model, NextSteps};
 /// The successor states of applying an operation in a state, by their numbers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Next {
-    /// It cannot happen.
+    /// The operation cannot take effect in that state.
     Nowhere,
     /// To this state.
     To(u32),
@@ -107,7 +107,7 @@ impl<'a, M: Model> States<'a, M> {
         Next::Choice(place(start), place(self.choices.len() - start))
     }
 
-    /// The successor state with index `at`, if there is one.
+    /// The number of the successor state with index `at` in `next`, if there is one.
     pub(super) fn choice(&self, next: Next, at: u32) -> Option<u32> {
         match next {
             Next::Nowhere => None,
@@ -121,7 +121,7 @@ impl<'a, M: Model> States<'a, M> {
         self.leads(state, op, name, state)
     }
 
-    /// Whether the operation can lead from one state to the other.
+    /// Whether `op`, whose number is `name`, can lead from the state `from` to the state `to`.
     pub(super) fn leads(&mut self, from: u32, op: &M::Op, name: u32, to: u32) -> bool {
         match self.next(from, op, name) {
             Next::Nowhere => false,
@@ -146,7 +146,7 @@ impl<'a, M: Model> States<'a, M> {
         number
     }
 
-    /// Whether the table has grown enough for a collection.
+    /// Whether unused states should be freed: there are at least `FEW` states, and twice as many as after the last collection.
     pub(super) fn is_due(&self) -> bool {
         self.states.len() >= FEW.max(2 * self.kept)
     }

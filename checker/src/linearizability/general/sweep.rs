@@ -46,16 +46,16 @@ const CLUES: usize = 16;
 /// This many comparisons of configurations count as one step.
 const COMPARISONS: u64 = 16;
 
-/// A step covers trying this many open reads. Further reads count as comparisons: thousands are open if reads may lag.
+/// How many open reads one step may try at no extra cost. Further ones count as comparisons: thousands may be open.
 const READS_OF_STEP: u64 = 64;
 
 /// A greedy sweep extends at most this many configurations at one return.
 const GREEDY_ROWS: usize = 4_096;
 
-/// A relaxed sweep gives up on longer chains of jobs. A repeated append, for example, would never run out of states.
+/// The longest chain of jobs that a relaxed sweep tries before it gives up. A repeated append would never run out of states.
 const RELAXED_DEPTH: usize = 256;
 
-/// The current breadth-first layer of `seen`: its depth, counted from 1, and the index of the row at which it ends.
+/// The current breadth-first layer of the rows being extended: its depth, from 1, and the row index at which it ends.
 #[derive(Debug, Clone, Copy, Default)]
 struct Layer {
     depth: usize,
@@ -137,7 +137,7 @@ impl<'a, M: Model> Sweep<'a, M> {
         }
     }
 
-    /// Continues until it has an answer or exceeds a limit. It can be resumed after *unknown*.
+    /// Runs until it has an answer or exceeds a limit. It can be resumed after `Unknown`; step counts are cumulative.
     pub(super) fn run(&mut self, limits: Limits) -> Outcome<M::State> {
         let timeline = self.timeline;
         while let Some(&(now, event)) = timeline.moments.get(self.at) {
@@ -177,18 +177,18 @@ impl<'a, M: Model> Sweep<'a, M> {
         self.steps.saturating_mul(events as u64) / (self.at as u64 + 1)
     }
 
-    /// The memory in use.
+    /// The memory in use, in bytes.
     pub(super) fn bytes(&self) -> u64 {
         self.seen.bytes() + self.reached.bytes() + self.paths.bytes() + self.states.bytes()
     }
 
-    /// The class in which a job is counted. For a single job, a bit is cheaper than a count.
+    /// The index of the class in which `job` is counted. `None` if it has none or, unless the sweep is relaxed, is alone in it.
     fn class_of(&self, job: JobId) -> Option<usize> {
         let class = self.timeline.class_of(job, self.jobs);
         class.filter(|&class| self.is_relaxed() || self.timeline.classes[class].len() > 1)
     }
 
-    /// The outcome when no configuration can place `job` by `now`.
+    /// The outcome "not linearizable" when no configuration can apply `job` by `now`, with some of the states tried.
     fn stuck(&self, job: JobId, now: Moment) -> Outcome<M::State> {
         let frontier = self.frontier.chunks_exact(self.open_jobs.layout.stride());
         let tried =
@@ -223,7 +223,7 @@ impl<'a, M: Model> Sweep<'a, M> {
         order
     }
 
-    /// Opens a job. It takes effect at once only where it is free and leaves the state unchanged.
+    /// Opens `job`. A mandatory read or free job is applied at once in every configuration whose state it leaves unchanged.
     fn call(&mut self, job: JobId) {
         let before = self.open_jobs.layout;
         if let Some(class) = self.class_of(job) {
@@ -282,7 +282,7 @@ impl<'a, M: Model> Sweep<'a, M> {
         supply >= self.timeline.plenty && self.guide.is_constant(self.timeline.classes[class][0])
     }
 
-    /// Frees the slot of a job that has returned.
+    /// Frees the slot of a returned job. If it is optional, merges the configurations that differed only in it.
     fn retire(&mut self, job: JobId) {
         let slot = self.slot_of[job];
         self.open_jobs.bounded -= 1;
@@ -308,8 +308,8 @@ impl<'a, M: Model> Sweep<'a, M> {
         }
     }
 
-    /// Replaces the frontier by the configurations in which `target` has taken effect, extending each only as far as
-    /// `target`. If `target` is optional, configurations without it are kept too.
+    /// Replaces the frontier by the configurations in which `target` has taken effect, extending each only as far as `target`.
+    /// If `target` is optional, those without it are kept too. After `Err` (a limit was exceeded), another call resumes.
     fn extend_to(&mut self, target: JobId, now: Moment, limits: Limits) -> Result<(), Exhausted> {
         let (slot, must) = (self.slot_of[target], self.jobs[target.index()].must);
         if self.extending.is_none() {
@@ -461,7 +461,7 @@ impl<'a, M: Model> Sweep<'a, M> {
         }
     }
 
-    /// Applies every closed job (see `Guide::is_closed`) and its reads to the row `next`, before a blind job overwrites `before`.
+    /// Applies to the row `next` each `Guide::is_closed` job and its reads, ahead of a blind write over the state `before`.
     fn absorb(&mut self, before: u32, now: Moment) {
         for at in 0..self.open_jobs.writes.len() {
             let OpenWrite { job, op, slot, .. } = self.open_jobs.writes[at];
@@ -478,7 +478,7 @@ impl<'a, M: Model> Sweep<'a, M> {
         }
     }
 
-    /// Applies every open free job that leaves this state unchanged.
+    /// Applies to the row `next` every open read or free job that leaves `state` unchanged.
     fn settle(&mut self, state: u32) {
         let mut tried: u64 = 0;
         for word in 0..self.open_jobs.layout.mask {

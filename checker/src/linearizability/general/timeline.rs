@@ -16,7 +16,7 @@ pub(super) enum JobEvent {
     Return(JobId),
 }
 
-/// The jobs of a problem, prepared for the walk.
+/// The calls and returns of a problem's jobs in real-time order, with equal operations numbered and grouped into classes.
 #[derive(Debug)]
 pub(super) struct Timeline {
     pub(super) moments: Vec<(Moment, JobEvent)>,

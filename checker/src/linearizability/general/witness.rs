@@ -33,10 +33,11 @@ use crate::specification::Model;
 /// How many levels the first attempt keeps.
 const HORIZON: usize = 512;
 
-/// The first attempt ends when it has been stuck for this many steps, or for longer than it took to get there.
+/// The minimum number of steps for which the first attempt must be stuck before a restart. If it took more steps to get that
+/// far, it waits that many.
 const PATIENCE: u64 = 1 << 16;
 
-/// The most restarts. The horizon and the patience grow fourfold with each.
+/// The maximum number of new attempts. Each keeps four times as many levels, and may be stuck four times as long.
 const RESTARTS: u32 = 8;
 
 /// The first attempt tries indeterminate jobs after this many rounds. Each restart adds as many.
@@ -53,7 +54,7 @@ pub(super) enum Progress {
     GaveUp,
 }
 
-/// The position in a round of repair.
+/// The search's position within the current round.
 #[derive(Debug, Clone, Copy)]
 struct Round {
     /// Counts from 0, and starts again whenever the search reaches a new level.
@@ -98,7 +99,7 @@ impl<'a, M: Model> WitnessSearch<'a, M> {
         }
     }
 
-    /// The latest return that a candidate has reached.
+    /// The moment of the latest return that a candidate of any attempt has reached.
     pub(super) fn furthest(&self) -> Moment {
         self.record.1
     }
@@ -133,7 +134,7 @@ impl<'a, M: Model> WitnessSearch<'a, M> {
         }
     }
 
-    /// Ends the repair if a candidate has reached a new level.
+    /// If a candidate has reached a new level, records the progress and restarts the rounds at that level.
     fn follow_front(&mut self) {
         let last = self.candidates.levels.kept().end - 1;
         if last > self.front {

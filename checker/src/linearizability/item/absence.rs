@@ -73,7 +73,7 @@ enum SweepEvent {
     Forget(ChoiceId),
 }
 
-/// A moment and an event, packed into one integer that sorts by both, because there are many.
+/// A moment and an event, packed into one integer that sorts by moment, then by kind of event, then by id.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct PackedEvent(u64);
 
@@ -88,7 +88,8 @@ impl PackedEvent {
     /// The mask of the bits that hold the id of the task or choice.
     const WHAT: u64 = (1 << 29) - 1;
 
-    /// Tasks and choices are below 2^29: there are no more jobs than events, and those are numbered in 30 bits.
+    /// Packs `moment` and `event`. The id of the task or choice must be below 2^29, which holds since history events are
+    /// numbered in 30 bits.
     fn new(moment: Moment, event: SweepEvent) -> Self {
         let (kind, what) = match event {
             SweepEvent::Choose(choice) => (Self::CHOOSE, choice.index()),
@@ -145,13 +146,14 @@ pub(super) fn sweep(tasks: &Tasks, limits: Limits) -> SweepResult {
     }
 }
 
-/// Checks that all tasks can be placed from one of these states. Tasks that are open in any of them do not open again.
+/// Sweeps all tasks, starting from the states `from`. `Ok` if they can be ordered from one of them; otherwise the error is
+/// `Dead` or `Undecided`. Tasks that are open in any of those states do not open again.
 pub(super) fn go_on(tasks: &Tasks, from: &[Start], limits: Limits) -> Result<(), SweepResult> {
     Sweep::new(tasks, from).run(None, limits)
 }
 
-/// Sweeps up to `moment`, and returns the states from which a later sweep can resume. No zone or choice may span
-/// `moment`.
+/// Sweeps from the states `from` up to, not including, `moment`, and returns the states from which a later sweep can resume.
+/// The error is `Dead` or `Undecided`. No zone or choice may span `moment`.
 pub(super) fn until(
     tasks: &Tasks,
     from: &[Start],
@@ -170,7 +172,7 @@ pub(super) fn until(
     Ok(sweep.states.iter().map(start).collect())
 }
 
-/// All events, in order. Tasks that are open from the start get only a `Due` event.
+/// All events of the sweep, in order. Tasks that are open in one of the states `from` get only a `Due` event.
 fn steps(tasks: &Tasks, from: &[Start]) -> Vec<PackedEvent> {
     let mut steps = Vec::with_capacity(tasks.all.len() * 2);
     let is_open = |at: TaskId| from.iter().any(|start| start.open.contains(&at));
@@ -195,7 +197,7 @@ fn steps(tasks: &Tasks, from: &[Start]) -> Vec<PackedEvent> {
     steps
 }
 
-/// Whether a task is a delete without a deadline that is available to every state.
+/// Whether `task` is a delete that has no deadline and belongs to no choice, and so is available to every state.
 fn is_lasting(task: &Task) -> bool {
     task.sort == TaskKind::Delete && task.close == END && task.choice.is_none()
 }
@@ -278,7 +280,7 @@ impl<'t> Sweep<'t> {
         Ok(())
     }
 
-    /// Leaves the state's zone, if it has ended by now.
+    /// If `state` is busy with a zone that has ended by `now`, ends the zone and makes the item absent.
     fn leave_zone(&mut self, state: &mut SweepState, now: Moment) {
         if state.is_busy() && state.busy_until <= now {
             state.busy_until = Moment::START;
@@ -286,7 +288,7 @@ impl<'t> Sweep<'t> {
         }
     }
 
-    /// Applies an event to a state. Returns false if the state dies.
+    /// Applies `event`, whose index among all events is `step`, to `state`. Returns false if that rules the state out.
     fn happen(&mut self, state: &mut SweepState, event: SweepEvent, step: usize) -> bool {
         let tasks = self.tasks;
         match event {
@@ -322,7 +324,8 @@ impl<'t> Sweep<'t> {
         }
     }
 
-    /// Handles a task's deadline. Returns false if a task that is needed cannot be placed.
+    /// Handles the deadline of `task`, whose id is `at`: places it if it is still open in `state`. Returns false if a task that
+    /// is needed cannot be placed.
     fn due(&mut self, state: &mut SweepState, at: TaskId, task: &Task) -> bool {
         let entry = (task.close, at);
         let is_open = match task.sort {
@@ -360,7 +363,8 @@ impl<'t> Sweep<'t> {
         true
     }
 
-    /// Begins a zone. Returns false if that is impossible.
+    /// Places the zone `task`, whose id is `at`, after the tasks that must precede it. `step` is the index of this event.
+    /// Returns false if the state is busy or a task, the zone included, cannot be placed.
     fn begin(&mut self, state: &mut SweepState, at: TaskId, task: &Task, step: usize) -> bool {
         let TaskKind::Zone { on_absence, leaves_absence } = task.sort else { return true };
         let is_longer = task.until != Moment::START;
@@ -455,7 +459,7 @@ impl<'t> Sweep<'t> {
         true
     }
 
-    /// The tasks on the path that ends at `last`, in order.
+    /// The tasks that a state has placed, in order, given its `last` entry in the log.
     fn placed(&self, mut last: Option<LogId>) -> Vec<TaskId> {
         let mut order = Vec::with_capacity(self.log.len());
         while let Some(entry) = last {

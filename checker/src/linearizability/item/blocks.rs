@@ -33,7 +33,7 @@ ids! {
     pub(super) BlockId;
 }
 
-/// A maximal chain of values.
+/// A block: its first and last value, its first return and last call, and how it begins and ends.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Block {
     pub(super) first: Symbol,
@@ -97,7 +97,8 @@ pub(super) fn find(facts: &Facts<'_>) -> Result<IdVec<BlockId, Block>, Conflict>
     Ok(blocks)
 }
 
-/// The block of a blind write, or write on absence, whose value no conditional write replaced.
+/// The block of `writer`, a blind write or write on absence of a `value` that no conditional write replaced. Fails if a read of
+/// `value` returned before `writer` was called.
 fn lonely(facts: &Facts<'_>, writer: JobId, value: Symbol, on_absence: bool) -> Result<Block, Conflict> {
     let (job, fact) = (facts.job(writer), facts.value(value));
     if job.call > fact.first_ret {
@@ -123,7 +124,7 @@ fn link(facts: &Facts<'_>, writer: JobId, value: Symbol) -> Link {
     Link { writer, value, call: job.call, ret: job.ret, first_read, last_read }
 }
 
-/// Replaces the contents of `chain` with the links of the block that begins with the value `first`.
+/// Replaces the contents of `chain` with the clusters, in order, of the block that begins with the value `first`.
 pub(super) fn links(facts: &Facts<'_>, first: Symbol, chain: &mut Vec<Link>) {
     chain.clear();
     let mut value = first;
@@ -138,7 +139,8 @@ pub(super) fn links(facts: &Facts<'_>, first: Symbol, chain: &mut Vec<Link>) {
     }
 }
 
-/// Builds the block of a chain with several links. Fails if a later job of the chain returned before an earlier one was called.
+/// Builds the block of a `chain` of several clusters. `on_absence`: its first write requires absence. Fails if a later job of
+/// the chain returned before an earlier one was called.
 fn chained(facts: &Facts<'_>, chain: &[Link], on_absence: bool) -> Result<Block, Conflict> {
     // Check L_i ≤ U_i: the upper bounds are suffix minima of returns, the lower bounds prefix maxima of calls.
     let mut upper: Vec<Moment> = chain.iter().rev().map(Link::first_ret).collect();
@@ -202,7 +204,7 @@ impl Link {
     }
 }
 
-/// The suspects for a conflict that involves these consecutive links: their writers, the jobs that prove that optional
+/// The suspects for a conflict that involves the consecutive clusters `links`: their writers, the jobs that prove that optional
 /// writers took effect, and the reads of the first or last value that return at `ret` or are called at `call`.
 pub(super) fn stretch(facts: &Facts<'_>, links: &[Link], ret: Moment, call: Moment) -> Vec<JobId> {
     let mut found = Vec::new();

@@ -65,7 +65,9 @@ impl From<Conflict> for ItemError {
 }
 
 impl<'j> Facts<'j> {
-    /// Derives the facts from the jobs. All values are below `values`.
+    /// Derives each value's writer and successor, and which jobs took effect. All values are below `values`. Fails with
+    /// `Unsuited` if a value has two writers or a write requires "not a value", and with `Conflict` for a phantom, a lost
+    /// update or a self-contradictory job.
     pub(super) fn new(jobs: &'j [Job<RegisterOp>], values: usize) -> Result<Self, ItemError> {
         let nothing = Fact { writer: None, heir: None, first_ret: END, last_call: Moment::START };
         let (values, taken) = (vec![nothing; values.max(1)], vec![false; jobs.len()].into());
@@ -76,7 +78,8 @@ impl<'j> Facts<'j> {
         Ok(facts)
     }
 
-    /// Notes writers and reads, and which jobs must take effect.
+    /// Records each value's writer and mandatory reads, and marks the jobs that must take effect. Fails if the jobs do not suit
+    /// this algorithm, or if a mandatory job contradicts itself.
     fn register(&mut self) -> Result<(), ItemError> {
         let mut contradiction = None;
         for (at, job) in numbered(self.jobs) {
@@ -115,7 +118,7 @@ impl<'j> Facts<'j> {
         contradiction.map_or(Ok(()), |at| Err(Conflict::between(self.jobs, &[at]).into()))
     }
 
-    /// Finds the optional writes that took effect.
+    /// Marks the optional writes of observed values as having taken effect. Fails if such a value has no possible writer.
     fn close(&mut self) -> Result<(), ItemError> {
         for (at, job) in numbered(self.jobs) {
             if !job.must || !self.taken[at] {
@@ -141,7 +144,7 @@ impl<'j> Facts<'j> {
         Ok(())
     }
 
-    /// Finds the job that replaced each value.
+    /// Records for each value the conditional write or delete that certainly replaced it. Fails if two did (a lost update).
     fn inherit(&mut self) -> Result<(), ItemError> {
         for (at, job) in numbered(self.jobs) {
             let Need::Is(value) = job.op.need else { continue };

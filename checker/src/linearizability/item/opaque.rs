@@ -22,8 +22,8 @@ use crate::history::Moment;
 use crate::linearizability::general::{END, Job, JobId, Limits};
 use crate::specification::register::{ABSENT, Need, RegisterOp, Symbol};
 
-/// Inserts all opaque refusals into the order. Returns `None` if no place was found for one of them, and a
-/// conflict if no order satisfies it.
+/// Inserts all opaque refusals into `order`, reordering nearby jobs within `limits` if necessary. Returns `None` if no position
+/// was found for one of them, and a conflict if no order can satisfy it.
 pub(super) fn insert(
     facts: &Facts<'_>,
     order: Vec<JobId>,
@@ -62,7 +62,7 @@ pub(super) fn insert(
     }
 }
 
-/// Whether a job is an opaque refusal that must be placed.
+/// Whether `job` is a mandatory opaque refusal.
 pub(super) fn is_refusal(job: &Job<RegisterOp>) -> bool {
     job.must && matches!(job.op.need, Need::Not(_))
 }
@@ -70,7 +70,7 @@ pub(super) fn is_refusal(job: &Job<RegisterOp>) -> bool {
 /// Inserts the refusals into `order`, whose jobs take effect at `moments`. Returns the new order, and the refusals that
 /// it does not satisfy, which are placed at the start of their intervals.
 fn with_moments(jobs: &[Job<RegisterOp>], order: &[JobId], moments: &[Moment]) -> (Vec<JobId>, Vec<JobId>) {
-    // The state before the job at each place, and after the last.
+    // The state before the job at each position, and after the last.
     let mut states: Vec<Symbol> = Vec::with_capacity(order.len() + 1);
     let mut state = ABSENT;
     states.push(state);

@@ -8,7 +8,7 @@
 //! The fix for a refusal of e is usually nearby: a block was placed before the write of e and could have come after it,
 //! or an unobserved indeterminate write was left out and could have replaced e. So the [`general`] engine reorders a
 //! *stretch* around the refusal, keeping its initial and final state and satisfying every refusal in it. It may add some
-//! writes that were left out. All other jobs keep their places.
+//! writes that were left out. All other jobs keep their positions.
 //!
 //! Example, as (call, return): write 1 (1, 2), an indeterminate write 2 called at 3, and a refusal of 1 (4, 5). The draft
 //! omits write 2, since it was not observed. The repair inserts it before the refusal.
@@ -104,7 +104,7 @@ impl<'f> Repair<'f> {
         Self { facts, done, states, first_ret, used, blind, next_blind: 0, conditional }
     }
 
-    /// Appends a job. Returns false if it is illegal in the current state.
+    /// Appends the job `at` to the repaired order. Returns false, and does nothing, if it is illegal in the current state.
     fn append(&mut self, at: JobId) -> bool {
         let state = self.states.last().copied().unwrap_or(ABSENT);
         let Some(state) = Register.step(&state, &self.facts.job(at).op).next() else { return false };
@@ -113,7 +113,9 @@ impl<'f> Repair<'f> {
         true
     }
 
-    /// Reorders the jobs around `place`. On success, returns the position in the draft at which to continue.
+    /// Reorders up to `reach` jobs on each side of `draft[index]`, a violated refusal, possibly adding unused writes, and
+    /// deducts the steps from `limits`. On success, extends the repaired order and returns the index in `draft` at which to
+    /// continue.
     fn around(&mut self, draft: &[JobId], place: usize, reach: usize, limits: &mut Limits) -> Option<usize> {
         let from = self.done.len().saturating_sub(reach);
         let to = (place + reach).min(draft.len());
@@ -145,7 +147,8 @@ impl<'f> Repair<'f> {
         Some(to)
     }
 
-    /// Unused writes, called by `until`, that may satisfy the refusals among `jobs`.
+    /// A few unused indeterminate writes, called by `until`, that may satisfy the refusal `jobs[0]`: blind ones, and those
+    /// conditional on the refused value.
     fn spare(&mut self, jobs: &[JobId], until: Moment) -> Vec<JobId> {
         let may_come = |at: &JobId| !self.used[*at] && self.facts.job(*at).call <= until;
         while self.blind.get(self.next_blind).is_some_and(|&at| self.used[at]) {
@@ -164,8 +167,9 @@ impl<'f> Repair<'f> {
         found
     }
 
-    /// Searches for an order of these jobs from state `before` to state `after`, and returns it with the steps used. Jobs
-    /// that are already in use are mandatory.
+    /// Searches for an order of the jobs `among` from the state `before` to the state `after` (any state if `None`). Returns
+    /// it, if found, and the steps used. Jobs already in the draft or the repaired order are mandatory, and the others
+    /// optional.
     fn stretch(
         &self,
         among: &[JobId],

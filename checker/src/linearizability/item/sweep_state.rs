@@ -80,12 +80,12 @@ impl SweepState {
         last_first(other, fewer).all(|theirs| mine.next().is_some_and(|due| due >= theirs))
     }
 
-    /// Whether it is in a zone.
+    /// Whether this state is inside a zone, where no other task can be placed.
     pub(super) fn is_busy(&self) -> bool {
         self.busy_until != Moment::START
     }
 
-    /// Whether a task applies to this state: it is not part of a choice, or it was chosen.
+    /// Whether `task`, whose id is `at`, applies to this state: it is not part of a choice, or it was chosen.
     pub(super) fn concerns(&self, at: TaskId, task: &Task) -> bool {
         task.choice.is_none_or(|choice| self.chosen.contains(&(choice, at)))
     }

@@ -86,7 +86,7 @@ pub(super) struct Task {
 }
 
 impl Task {
-    /// A mandatory task that is part of no choice.
+    /// A mandatory task that is part of no choice, to be placed at a moment from `open` to `close`.
     pub(super) fn new(sort: TaskKind, subject: Subject, (open, close): (Moment, Moment)) -> Self {
         Self { sort, subject, ending: None, open, close, until: Moment::START, must: true, choice: None }
     }
@@ -111,8 +111,8 @@ pub(super) struct Tasks {
     pub(super) choices: IdVec<ChoiceId, Choice>,
 }
 
-/// One way for an optional conditional delete to take effect: the delete, and the unobserved optional writes that it
-/// depends on.
+/// One way for an optional conditional delete to take effect: the delete, with the first return and last call among it and the
+/// unobserved optional writes that it depends on.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct Ending {
     /// The first return among its jobs.
@@ -150,7 +150,8 @@ impl Tasks {
         Ok(tasks)
     }
 
-    /// Removes the choices between optional deletes that are in no block. They are last in the list.
+    /// Removes from `choices` those between optional deletes that belong to no block. The tasks themselves stay. Such choices
+    /// are last in the list, so the other ids remain valid.
     pub(super) fn forget_choices_of_nothing(&mut self) {
         let of_blocks =
             self.choices.iter().filter(|choice| self.all[choice.first].subject != Subject::Nothing);
@@ -165,7 +166,8 @@ impl Tasks {
         (from, to)
     }
 
-    /// Adds the task of a block, and one for each of its possible endings.
+    /// Adds `task`, the task of `block`, and one for each undominated ending in `ways` that fits among the `zones`. If there
+    /// are several tasks, they form a choice.
     fn block(&mut self, task: Task, block: &Block, ways: &[Ending], zones: &Zones) {
         let choice = ChoiceId::new(self.choices.len());
         let first = self.all.push(task);
@@ -213,7 +215,8 @@ impl Tasks {
         Ok(())
     }
 
-    /// Adds optional conditional deletes of values that may not have been written, grouped by the underlying blind write.
+    /// Adds an optional `Delete` task for each undominated ending in `deletes`: the conditional deletes of values that may not
+    /// have been written, each paired with and sorted by its underlying blind write. The tasks of one write form a choice.
     fn optional_deletes(&mut self, deletes: &[(JobId, Ending)], zones: &Zones) {
         for group in deletes.chunk_by(|a, b| a.0 == b.0) {
             let ways: Vec<Ending> = group.iter().map(|&(_, ending)| ending).collect();
@@ -233,7 +236,7 @@ impl Tasks {
     }
 }
 
-/// The task kind of a job outside any block, if the job needs a task.
+/// `Delete` for a blind delete, `Absent` for a mandatory job that needs and leaves absence, and `None` for any other job.
 fn bare(job: &Job<RegisterOp>) -> Option<TaskKind> {
     match (job.op.need, job.op.set) {
         (Need::Any, Some(ABSENT)) => Some(TaskKind::Delete),
@@ -261,7 +264,8 @@ fn task(block: &Block, delete: Option<JobId>, zones: &Zones, until: Moment) -> T
     Task { until, ..Task::new(sort, Subject::Nothing, (open, close)) }
 }
 
-/// The endings, narrowed by the block's first return and last call, without dominated ones.
+/// The endings `ways`, each combined with a block's `first_ret` and `last_call`. Omits dominated ones, and those that return
+/// before `last_call`.
 fn undominated(ways: &[Ending], first_ret: Moment, last_call: Moment) -> Vec<Ending> {
     let mut kept: Vec<Ending> = Vec::new();
     for &Ending { ret, call, delete } in ways.iter().filter(|way| last_call <= way.ret) {
@@ -278,10 +282,9 @@ fn undominated(ways: &[Ending], first_ret: Moment, last_call: Moment) -> Vec<End
 /// The possible endings of blocks, and those of optional blind writes. Both lists are sorted.
 type Endings = (Vec<(BlockId, Ending)>, Vec<(JobId, Ending)>);
 
-/// Finds the possible effects of optional conditional deletes.
-///
-/// Such a delete is placed at a single moment, together with the optional writes that it depends on. If their intervals
-/// share no moment, the item would exist in between, which this algorithm cannot represent.
+/// Finds the ways in which optional conditional deletes can take effect: as endings of blocks, and as endings of optional blind
+/// writes. Such a delete is placed at a single moment, together with the optional writes that it depends on. Fails with
+/// `Unsuited` if their intervals share no moment, since the item would exist in between.
 fn endings(facts: &Facts<'_>, blocks: &IdVec<BlockId, Block>) -> Result<Endings, ItemError> {
     let (mut ends, mut deletes) = (Vec::new(), Vec::new());
     // Of each value, the block that ends with it.
@@ -331,7 +334,7 @@ enum ChainOrigin {
     Useless,
 }
 
-/// Follows a value back through the optional writes that would produce it, and calls `pass` for each.
+/// Follows `value` back through the optional writes that would produce it, calls `pass` for each, and returns where they begin.
 fn below(facts: &Facts<'_>, mut value: Symbol, mut pass: impl FnMut(&Job<RegisterOp>)) -> ChainOrigin {
     for _ in 0..facts.values.len() {
         let Some(writer) = facts.value(value).writer else { return ChainOrigin::Useless };
@@ -349,7 +352,7 @@ fn below(facts: &Facts<'_>, mut value: Symbol, mut pass: impl FnMut(&Job<Registe
     ChainOrigin::Useless
 }
 
-/// Appends the jobs of a task to `order`, in the order in which they take effect.
+/// Appends the jobs of `task` to `order`, in the order in which they take effect. `reads` holds the reads of each value.
 pub(super) fn jobs_of(
     facts: &Facts<'_>,
     blocks: &IdVec<BlockId, Block>,

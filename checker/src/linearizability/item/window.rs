@@ -92,20 +92,21 @@ impl Window {
         &mut self.jobs
     }
 
-    /// Adds an operation that was called just now.
+    /// Adds `op` as an optional job without a return. `call` must be later than the call of every job in the window.
     pub(crate) fn push(&mut self, op: RegisterOp, call: Moment) {
         self.jobs.push(Job { op, call, ret: END, must: false });
     }
 
-    /// The operation that was called at this moment.
+    /// The job that was called at the moment `call`; `None` if there is none or it has been discarded.
     pub(crate) fn called_at(&mut self, call: Moment) -> Option<&mut Job<RegisterOp>> {
         let jobs = &mut self.jobs[self.heads..];
         let place = jobs.binary_search_by_key(&call, |job| job.call).ok()?;
         jobs.get_mut(place)
     }
 
-    /// Returns the conflict, if the jobs so far cannot be ordered. Fails if a value has two writers, since the window
-    /// can then decide nothing, now or later.
+    /// Returns a conflict if the jobs so far cannot be ordered; `None` if they can, or if the sweep exceeds `limits`. All
+    /// values are below `values`. Fails if the jobs do not suit the algorithm, as when a value has two writers, since the
+    /// window can then decide nothing, now or later.
     pub(crate) fn conflict(&self, values: usize, limits: Limits) -> Result<Option<Conflict>, RepeatedValues> {
         let found = self.analysis(values).and_then(|analysis| {
             match absence::go_on(&analysis.tasks, &analysis.starts, limits) {
@@ -177,7 +178,7 @@ impl Window {
 pub(crate) struct RepeatedValues;
 
 impl Analysis<'_> {
-    /// The moment before which everything is final.
+    /// The moment before which everything is final (T in the module comment). `open` is the first call among open operations.
     fn certain_until(&self, open: Moment) -> Moment {
         let alive = self.alive(open);
         let mut moment = open;
@@ -203,7 +204,7 @@ impl Analysis<'_> {
         }
     }
 
-    /// Which blocks may still be observed.
+    /// For each block, whether it is not dead, and so may still be observed. `open` is the first call among open operations.
     fn alive(&self, open: Moment) -> IdVec<BlockId, bool> {
         // Among the zones that began before `open`: the latest end with its block, and the second latest end.
         let (mut last, mut second) = ((Moment::START, None), Moment::START);
@@ -231,7 +232,8 @@ impl Analysis<'_> {
         WindowStart { absent: start.absent, open }
     }
 
-    /// Finds the jobs that must be kept if the carry extends to `moment`.
+    /// Determines which jobs to keep, and which chains to cut, if the carry extends to `moment`. `open` is the first call among
+    /// open operations.
     fn still_needed(&self, moment: Moment, open: Moment) -> Retained {
         let mut left = Retained {
             kept: vec![true; self.facts.jobs.len()].into(),
@@ -259,7 +261,9 @@ impl Analysis<'_> {
         left
     }
 
-    /// Drops jobs that need a discarded value, or constrain nothing.
+    /// Marks in `left` as discarded the jobs that constrain nothing, or need a value that was discarded or certainly replaced
+    /// by another job. An optional job called at or after `open` may still complete, so it is kept, and listed in `excluded` if
+    /// it needs such a value.
     fn leave_out_dependents(&self, left: &mut Retained, open: Moment) {
         for (at, job) in numbered(self.facts.jobs) {
             let may_be_open = !job.must && job.call >= open;
@@ -285,7 +289,7 @@ impl Analysis<'_> {
     }
 }
 
-/// What is left of a window's jobs.
+/// Which of a window's jobs are kept when its final prefix is discarded, and the jobs that replace the heads of cut chains.
 struct Retained {
     kept: IdVec<JobId, bool>,
     /// Values that can no longer be observed.
@@ -304,7 +308,8 @@ impl Retained {
         }
     }
 
-    /// Cuts a chain before the last value that is certainly current by `open`.
+    /// Discards the part of `chain` before its last value that is certainly current by `open`, and adds the write and the read
+    /// that replace that part to `heads`. Does nothing if there is no such value, or it is the first.
     fn cut(&mut self, block: &Block, chain: &[Link], open: Moment) {
         let Some(cut) = chain.iter().rposition(|link| link.value != ABSENT && link.first_ret() < open) else {
             return;

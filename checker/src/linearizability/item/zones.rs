@@ -69,7 +69,7 @@ pub(super) struct Zones {
 }
 
 impl Zones {
-    /// How many zones begin before a moment.
+    /// How many forward zones begin strictly before `moment`.
     fn begun(&self, moment: Moment) -> usize {
         // Consecutive queries are usually close together, so search near the last result first.
         let (from, to) = (self.hint.get().saturating_sub(16), (self.hint.get() + 16).min(self.spans.len()));
@@ -94,7 +94,8 @@ impl Zones {
         (open, close)
     }
 
-    /// Whether `shorter`, extended to `longer`, overlaps no forward zone except its own.
+    /// Whether `longer`, the block `shorter` extended by a delete, overlaps no forward zone except that of `shorter`. Always
+    /// true if `longer` is a backward zone.
     pub(super) fn has_room_for(&self, longer: &Block, shorter: &Block) -> bool {
         if !longer.is_forward() {
             return true;
@@ -143,7 +144,8 @@ pub(super) fn inside(facts: &Facts<'_>, block: &Block, at: JobId) -> Conflict {
     Conflict::between(facts.jobs, &suspects)
 }
 
-/// A shortest stretch of a chain that has a return before `call` and a call after `ret`.
+/// A shortest run of consecutive values of `chain` that has a return before `call` and a call after `ret`; the whole chain if
+/// there is none.
 fn bracket(chain: &[Link], (ret, call): (Moment, Moment)) -> &[Link] {
     let mut best = chain;
     let mut from = None;

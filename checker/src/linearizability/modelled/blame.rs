@@ -13,8 +13,8 @@ use crate::provenance::causes::{Cause, Exclusion};
 use crate::verdict::Facet;
 
 impl<O: Clone + Eq> Object<'_, O> {
-    /// The member of a certificate to *deny*, that is, to blame and weaken permanently. Among the mandatory members it
-    /// prefers a read-only one, then one whose result can be dropped, then the one that returned last.
+    /// The index of the entry in `certificate` to blame and weaken permanently. Among the mandatory members it prefers a
+    /// read-only one, then one whose result can be dropped, then the one that returned last. Panics if none is mandatory.
     pub(super) fn denied(&self, certificate: &Core) -> usize {
         let rank = |&at: &usize| {
             let entry = &self.entries[at];
@@ -34,8 +34,8 @@ impl<O: Clone + Eq> Object<'_, O> {
         nearest.expect("where nothing must have happened, nothing is refuted").0
     }
 
-    /// Restricts a cause from the provenance check to the responses that this check examines. `None` if the cause
-    /// excludes nothing, or no such response remains.
+    /// A copy of `cause` without the responses that this check does not examine, their exclusions, and the responses of `add`
+    /// and `remove`. Its facts cite the first remaining response. `None` if the cause excludes nothing, or no response remains.
     pub(super) fn strong_part<'h>(&self, cause: &Cause<'h>) -> Option<Cause<'h>> {
         let mut cause = (!cause.exclusions.is_empty()).then(|| cause.clone())?;
         cause

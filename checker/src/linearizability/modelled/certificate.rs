@@ -17,24 +17,24 @@ use crate::linearizability::counterexample::minimise::{Core, Minimiser, Prove};
 /// Once the n nearest operations form a proof, the earliest violation is sought among the nearest `NEIGHBOURHOOD * n`.
 const NEIGHBOURHOOD: usize = 4;
 
-/// A longer list of suspects is reduced only as far as [`ATTEMPTS`] allows, since a counter's proof may need them all.
+/// The number of suspects above which the budget for minimising is capped (see [`ATTEMPTS`]), since a counter's proof may need
+/// them all.
 const MANY: usize = 256;
 
-/// The budget for reducing that many suspects, in passes over the history.
+/// The budget for minimising more than `MANY` suspects, in passes over the object's entries.
 const ATTEMPTS: u64 = 200;
 
-/// If this many evenly spaced suspects are all needed, most of the others are too.
+/// How many evenly spaced suspects are tested before minimising. If all are needed, most of the others are too.
 const SAMPLE: usize = 4;
 
-/// Fewer suspects than this are reduced without a sample.
+/// The number of suspects from which a sample is tested first, to see whether minimising can finish.
 const FEW: usize = 64;
 
 /// How many members of a long proof are tried to estimate how many are needed.
 const ESTIMATE: usize = 8;
 
-/// Finds a certificate among the entries with these intervals. All entries together must be a proof, and `at` is the
-/// moment at which the search for an order got stuck. `None` if `patience` attempts are undecided before one finds a
-/// proof.
+/// Finds a certificate among all entries, whose calls and returns are `spans`. Together they must be a proof, and `at` is the
+/// moment at which the search for an order got stuck. `None` if `patience` attempts are undecided before one finds a proof.
 pub(super) fn find(
     spans: &[(Moment, Moment)],
     at: Moment,
@@ -55,7 +55,8 @@ pub(super) fn find(
     Some(reduce(spans, order, count, search))
 }
 
-/// Like [`find`], for entries that may prove nothing. An undecided attempt ends the search for a first proof.
+/// Finds a certificate among the entries nearest to the moment `at`, whose calls and returns are in `spans`. Unlike for
+/// [`find`], they need not be a proof. `None` if they are not, or if an attempt is undecided before a proof is found.
 pub(super) fn nearby(
     spans: &[(Moment, Moment)],
     at: Moment,
@@ -72,8 +73,8 @@ pub(super) fn nearby(
     Some(reduce(spans, order, count, search))
 }
 
-/// Finds a certificate among `suspects`, or returns `None` if they cannot be shown to be a proof. `entries` is the
-/// number of entries in the object.
+/// Finds a certificate among `suspects`, or returns `None` if they cannot be shown to be a proof. A long list caps the budget
+/// of `search`, and may be returned unminimised. `entries` is the number of entries in the object.
 pub(super) fn among(suspects: &[usize], entries: usize, search: &mut Minimiser<impl Prove>) -> Option<Core> {
     if suspects.is_empty() || !search.proves(suspects) {
         return None;
@@ -108,8 +109,8 @@ fn samples(proof: &[usize], count: usize) -> impl Iterator<Item = Vec<usize>> {
     places.map(|at| [&proof[..at], &proof[at + 1..]].concat())
 }
 
-/// Minimises the proof that ends earliest among the first `NEIGHBOURHOOD * count` entries of `order`. The first `count`
-/// entries must be a proof.
+/// Minimises the proof that ends earliest among the first `NEIGHBOURHOOD * count` entries of `order`, or returns it unminimised
+/// if it is too long for the budget. The first `count` entries must be a proof. `spans` holds each entry's call and return.
 fn reduce(
     spans: &[(Moment, Moment)],
     mut order: Vec<usize>,
@@ -141,7 +142,7 @@ fn needs_too_many(proof: &[usize], search: &mut Minimiser<impl Prove>) -> bool {
     hits > 1 && 2 * needed * steps_each > search.steps_left()
 }
 
-/// All entries by distance from `at`. An entry that is open then has distance 0.
+/// The indexes into `spans` (calls and returns), nearest to the moment `at` first. An entry that is open then has distance 0.
 fn nearest_first(spans: &[(Moment, Moment)], at: Moment) -> Vec<usize> {
     let mut order: Vec<usize> = (0..spans.len()).collect();
     order.index_sort_by_key(|&entry| {

@@ -47,7 +47,8 @@ impl<'c, O: Clone + Eq> Remainder<'c, O> {
         Self { object, completions, exclusions: Vec::new(), applied: 0 }
     }
 
-    /// Queues the exclusions of a cause, and returns them in the form of a finding's `dropped`.
+    /// Queues the exclusions of `cause`, and returns them in the form of a finding's `dropped`, one for each operation.
+    /// `original` is the object before any exclusion.
     pub(super) fn exclude(&mut self, cause: &'c Cause<'c>, original: &Object<'_, O>) -> Vec<Dropped> {
         let mut dropped: BTreeMap<usize, Dropped> = BTreeMap::new();
         for exclusion in &cause.exclusions {
@@ -121,13 +122,13 @@ fn apply<V: Vocabulary>(vocabulary: &V, object: &mut Object<'_, V::Op>, exclusio
 }
 
 impl<O: Clone + Eq> Object<'_, O> {
-    /// The entry of the operation at this index, if it has one.
+    /// The index in `entries` of the operation `ops[index]`, if it has an entry.
     pub(super) fn entry_of(&self, place: usize) -> Option<usize> {
         let at = self.entries.partition_point(|entry| entry.op < place);
         self.entries.get(at).filter(|entry| entry.op == place).map(|_| at)
     }
 
-    /// Whether `ops[place]` has a response that this check examines.
+    /// Whether this check examines the response of `ops[index]`: it has an entry, is `ok`, and is not eventually consistent.
     pub(super) fn examines(&self, place: usize) -> bool {
         self.entry_of(place).is_some()
             && self.ops[place].outcome() == Outcome::Ok

@@ -24,8 +24,8 @@ impl<O: Clone> Object<'_, O> {
         certificate.members.iter().map(|&at| self.operation(at).index).collect()
     }
 
-    /// The finding for a certificate in an object that has an order if reads may lag temporarily. `read` is the entry
-    /// that is blamed.
+    /// The stale-read finding for `certificate`, in an object that has an order if reads may lag temporarily. `read` is the
+    /// index of the entry that is blamed.
     pub(super) fn lag_finding(&self, certificate: &Core, read: usize) -> Finding {
         let indexes = self.indexes(certificate);
         let read = self.operation(read).into();
@@ -37,8 +37,8 @@ impl<O: Clone> Object<'_, O> {
         Finding::new(causes(Evidence::PASSING_LAG).main.name(), self.key, indexes, facts)
     }
 
-    /// The finding for a proof that includes the whole past. Its message describes the last few operations, and only
-    /// counts the earlier ones.
+    /// The `nonlinearizable` finding for `ending`, a proof that keeps all earlier operations and is minimised only at its end.
+    /// Its message describes the last few operations, and only counts the earlier ones.
     pub(super) fn ending_finding(&self, ending: &Ending) -> Finding {
         let mut proof = Proof::new(&self.indexes(&ending.core), Vec::new());
         proof.omitted += ending.past;
@@ -54,7 +54,8 @@ impl<O: Clone> Object<'_, O> {
         finding
     }
 
-    /// The finding that a certificate proves. `fault` is the diagnosis, if known, and `about` the wrong parts of a response.
+    /// The finding that `certificate` proves. `objects` is the kind of a built-in model's objects (`None` for a custom model),
+    /// `fault` the diagnosis, if known, and `about` the elements or registers that a response is wrong about.
     pub(super) fn finding(
         &self,
         objects: Option<ObjectKind>,
@@ -139,7 +140,8 @@ fn is_left_in_queue(operation: &Operation<'_>, proof: &[&Operation<'_>]) -> bool
     operation.f() == "enqueue" && !proof.iter().any(|member| took(member, operation.argument()))
 }
 
-/// Whether a failed operation may have taken the element before the proof ends.
+/// Whether a failed operation other than an enqueue may have taken the element of `enqueue`: it was sent, ended after `enqueue`
+/// began, and began before the last member of `proof` ended.
 fn has_failed_removal(
     operations: &[Operation<'_>],
     enqueue: &Operation<'_>,
@@ -179,14 +181,15 @@ pub(super) fn is_same_lock_fault(operations: &[Operation<'_>], earlier: &[usize]
         .all(|op| op.condition_failed() && op.ret > Some(held_from) && op.call < held_until)
 }
 
-/// A proof without its rejected operations. None if it has no such operation.
+/// `proof` (indices in `operations`) without the operations whose condition failed. `None` if it has no such operation.
 fn cause_of_rejection(operations: &[Operation<'_>], proof: &[usize]) -> Option<Vec<usize>> {
     let rest: Vec<usize> =
         proof.iter().copied().filter(|&place| !operations[place].condition_failed()).collect();
     (rest.len() < proof.len()).then_some(rest)
 }
 
-/// The index of the first release that may have ended this acquire's hold.
+/// The index of the first release after `operations[acquire]` that did not fail and has its token or, if it gives none, its
+/// process.
 fn release_of(operations: &[Operation<'_>], acquire: usize) -> Option<usize> {
     let holder = &operations[acquire];
     (acquire..operations.len()).find(|&place| {

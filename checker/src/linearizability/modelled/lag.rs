@@ -17,9 +17,9 @@ use crate::linearizability::general::Answer;
 use crate::provenance::ObjectKind;
 use crate::specification::register::Symbol;
 
-/// Reads may first lag by up to this many writes. Each further step multiplies the lag by the same number.
+/// The number of writes by which reads may lag at first, and the factor by which each further step raises it.
 const GROWTH: usize = 16;
-/// Up to this many reads can be open from the start without slowing the search.
+/// The most reads that `is_explained_by` allows to lag without bound. That many do not slow the search.
 const FEW_READS: usize = 16;
 /// The most reads that `is_explained_by_stuck_reads` allows to lag. Each costs a search.
 const STUCK_READS: usize = 3;
@@ -54,8 +54,8 @@ impl<'a, 'h, V: Vocabulary> LagTrial<'a, 'h, V> {
         Some(Self { check, object, reads, writes })
     }
 
-    /// Whether an order is found if only these reads may lag. `places` are indices in the object's operations. Returns
-    /// false without a search if there are no such reads, or more than `FEW_READS`.
+    /// Whether an order is found if only the reads `indexes` (indices in the object's operations) may lag. Returns false
+    /// without a search if there are no such reads, or more than `FEW_READS`.
     pub(super) fn is_explained_by(&self, places: &BTreeSet<usize>, budget: &mut ObjectBudget) -> bool {
         let is_lagging = |&read: &usize| places.contains(&self.object.entries[read].op);
         let lagging: Vec<usize> = self.reads.iter().copied().filter(is_lagging).collect();
@@ -63,14 +63,13 @@ impl<'a, 'h, V: Vocabulary> LagTrial<'a, 'h, V> {
             && self.solve(&lagging, usize::MAX, budget) == Answer::Linearizable
     }
 
-    /// Whether there is an order if every read may lag. A write that is lost at the end passes this too.
+    /// Searches for an order in which every read may lag by any amount. A write that is lost at the end also has such an order.
     pub(super) fn with_any_lag(&self, budget: &mut ObjectBudget) -> Answer {
         self.solve_in_steps(&self.reads, budget)
     }
 
-    /// Whether there is an order in which the lag is not permanent: one of the last reads must be current.
-    ///
-    /// `without_lag` is the answer for the object as it is.
+    /// Searches for an order in which reads may lag, but not permanently: one of the last `Persistence::RESPONSES` reads must
+    /// be current. `without_lag` is the result of the search without lag.
     pub(super) fn with_passing_lag(&self, without_lag: Answer, budget: &mut ObjectBudget) -> Answer {
         if self.is_explained_by_stuck_reads(without_lag, budget) {
             return Answer::Linearizable;
@@ -90,8 +89,8 @@ impl<'a, 'h, V: Vocabulary> LagTrial<'a, 'h, V> {
         result
     }
 
-    /// Whether an order is found by letting only those reads lag at which the search gets stuck, adding one at a time.
-    /// The last reads must stay current. These searches are much easier than one in which all reads lag.
+    /// Whether an order is found by letting only those reads lag at which the search gets stuck, adding one at a time, up to
+    /// `STUCK_READS`. The last reads must stay current. `answer` is the result of the search without lag.
     fn is_explained_by_stuck_reads(&self, mut answer: Answer, budget: &mut ObjectBudget) -> bool {
         let current = self.last_reads(0);
         let mut lagging = Vec::new();
@@ -107,8 +106,8 @@ impl<'a, 'h, V: Vocabulary> LagTrial<'a, 'h, V> {
         answer == Answer::Linearizable
     }
 
-    /// The read that is followed by exactly `from_end` other reads. If the object has several registers, one such read
-    /// for each register.
+    /// The entry index of the read that is followed by exactly `from_end` other reads, if any. If the object has several
+    /// registers, one such read for each register.
     fn last_reads(&self, from_end: usize) -> BTreeSet<usize> {
         if V::OBJECT_KIND != Some(ObjectKind::Registers) {
             return self.reads.iter().copied().nth_back(from_end).into_iter().collect();
@@ -139,7 +138,8 @@ impl<'a, 'h, V: Vocabulary> LagTrial<'a, 'h, V> {
         }
     }
 
-    /// Searches for an order in which these reads may precede the last `lag` writes that were invoked before them.
+    /// Searches for an order in which each read in `lagging` (entry indices) may precede the last `lag` writes invoked before
+    /// it.
     fn solve(&self, lagging: &[usize], lag: usize, budget: &mut ObjectBudget) -> Answer {
         let mut jobs = self.object.jobs();
         for &read in lagging {

@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use crate::finding::Finding;
 use crate::verdict::{Dropped, Report};
 
-/// How many findings of one name an object lists.
+/// The number of an object's findings of one name after which further ones that follow directly are only counted.
 const LISTED: u64 = 10;
 
 /// The number of an object's findings by name, listed or not, and the reasons why parts of it were not checked.
@@ -68,7 +68,7 @@ impl Listing {
         self.unlisted.extend(dropped);
     }
 
-    /// Records an exclusion that is not a new finding.
+    /// Adds an exclusion that is not a new finding to the last finding, whether that is listed or only counted.
     pub(super) fn absorb(&mut self, dropped: Dropped) {
         match self.findings.last_mut().filter(|_| self.unlisted.is_empty()) {
             Some(last) => last.anomaly.dropped.push(dropped),
@@ -76,7 +76,8 @@ impl Listing {
         }
     }
 
-    /// Records one more wrong response that has the same cause as the last finding.
+    /// Records the exclusion of one more wrong response with the same cause as the last finding, and raises that finding's
+    /// `count` if it is listed.
     pub(super) fn recurs(&mut self, dropped: Dropped) {
         if let Some(last) = self.findings.last_mut().filter(|_| self.unlisted.is_empty()) {
             last.count += 1;
@@ -84,8 +85,8 @@ impl Listing {
         self.absorb(dropped);
     }
 
-    /// Merges `dropped` into the last finding, if the same response is wrong in the same way about one more part.
-    /// Returns true if it did, and the caller must then not record a new finding.
+    /// Merges `dropped` into the last finding, if that is listed, is called `name`, and excludes only other parts of the same
+    /// response. Returns true if it did, and the caller must then not record a new finding.
     pub(super) fn extends(&mut self, name: &str, dropped: &Dropped) -> bool {
         let is_last = self.ends_with(name) && self.unlisted.is_empty() && !dropped.about.is_empty();
         let Some([last]) = self.findings.last_mut().map(|last| last.anomaly.dropped.as_mut_slice()) else {

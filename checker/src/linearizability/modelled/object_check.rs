@@ -43,15 +43,14 @@ use crate::verdict::interim::Interim;
 /// After this many failed proofs of causes, no more are attempted.
 const FAILED_ATTEMPTS: usize = 100;
 
-/// A proof of this many operations is better than one that keeps the past, even if it is not minimal.
+/// The most operations in an unminimised proof that is reported as it is, without trying `find_ending`.
 const SHORT_PROOF: usize = 32;
 
 struct ObjectCheck<'a, V> {
     check: &'a Modelled<V>,
     interim: &'a Interim<'a>,
     budget: ObjectBudget,
-    /// The steps spent on proving the causes that scans found. Those proofs are few, so they are not charged to
-    /// `budget`.
+    /// The steps spent on proving the causes that scans found. Those proofs are few, so they are not charged to `budget`.
     scan_steps: u64,
     same_until: Unaffected,
     /// Whether what is left of the object has an order if reads lag for a while. None until that is tried.
@@ -103,8 +102,8 @@ impl<V: Vocabulary> Modelled<V> {
         (report, check.listing.tally)
     }
 
-    /// The part of the denied member's result that is wrong: one that the certificate needs. None if it has no parts, or the
-    /// budget runs out.
+    /// The symbol of a part of the result of the entry `denied` that `certificate` needs, and that is therefore blamed. `None`
+    /// if the result has no parts, the certificate is not irreducible, or the budget runs out.
     fn wrong_part(
         &self,
         object: &Object<'_, V::Op>,
@@ -146,8 +145,8 @@ impl<V: Vocabulary> ObjectCheck<'_, V> {
         self.listing.list(finding);
     }
 
-    /// Selects the `origins` (causes that the provenance check found) that concern this check, and adapts their
-    /// exclusions.
+    /// Returns those `origins` (causes from the provenance check) that blame responses which this check examines, phantoms
+    /// first. Where a failed write was rolled back, its readers are excluded instead of its failure.
     fn unwritten<'h>(&mut self, object: &Object<'h, V::Op>, origins: &[Cause<'h>]) -> Vec<Cause<'h>> {
         let Some(kind) = V::OBJECT_KIND else { return Vec::new() };
         let mut causes: Vec<Cause<'h>> =
@@ -162,7 +161,7 @@ impl<V: Vocabulary> ObjectCheck<'_, V> {
         causes
     }
 
-    /// Whether the scan found only stale reads, and the object has an order if just these lag.
+    /// Whether all `causes` are stale reads, and a search finds an order of `object` if just their responses lag.
     fn is_explained_by(&mut self, object: &Object<'_, V::Op>, causes: &[Cause<'_>]) -> bool {
         if causes.iter().any(|cause| cause.name != STALE_READ) {
             return false;
@@ -180,7 +179,8 @@ impl<V: Vocabulary> ObjectCheck<'_, V> {
         self.lag == Some(Answer::Linearizable)
     }
 
-    /// Proves one violation after another, and returns the result for what then remains.
+    /// Proves and excludes one violation of `left` after another, given its search result `answer` and the provenance causes.
+    /// Returns the result for the rest: `Unknown` if the budget runs out, but `Linearizable` if only stale reads can remain.
     fn search_rest(
         &mut self,
         left: &mut Object<'_, V::Op>,
@@ -205,7 +205,7 @@ impl<V: Vocabulary> ObjectCheck<'_, V> {
         answer
     }
 
-    /// Finds all anomalies of an invalid object, and returns the result for what remains.
+    /// Records the findings of the invalid `object`, given its search result `answer`. Returns the result for what remains.
     fn explain(&mut self, object: &Object<'_, V::Op>, mut answer: Answer) -> Answer {
         let origins = V::OBJECT_KIND.map_or_else(Vec::new, |kind| provenance::causes(kind, &object.ops));
         let unwritten = self.unwritten(object, &origins);
@@ -294,8 +294,8 @@ impl<V: Vocabulary> ObjectCheck<'_, V> {
         }
     }
 
-    /// Lists or counts a cause, and excludes what it explains. Returns false, and excludes nothing, if the cause has no
-    /// proof and cannot be counted under the last listed finding.
+    /// Lists `cause` as a finding with a proof, or only counts it, and excludes what it explains from `rest`, the remainder of
+    /// `object`. Returns false, and excludes nothing, if it has no proof and cannot be counted under the last listed finding.
     fn take<'c>(
         &mut self,
         cause: &'c Cause<'c>,
@@ -349,8 +349,8 @@ impl<V: Vocabulary> ObjectCheck<'_, V> {
         certificate.map(|certificate| (object.indexes(&certificate), certificate.irreducible))
     }
 
-    /// Proves the violation that was detected `at` this moment, and weakens the denied member. Returns false if the budget
-    /// does not suffice.
+    /// Proves the violation detected at the moment `at`, lists, counts or merges its finding, and weakens the denied member (or
+    /// one part of it). The provenance causes `origins` may name the finding. Returns false if the budget does not suffice.
     fn find(&mut self, object: &mut Object<'_, V::Op>, at: Moment, origins: &[Cause<'_>]) -> bool {
         let (check, vocabulary) = (self.check, &self.check.vocabulary);
         let unexplained = vocabulary.unexplained(&object.jobs());
@@ -432,8 +432,8 @@ impl<V: Vocabulary> ObjectCheck<'_, V> {
         true
     }
 
-    /// Reports the object's first violation with a proof that keeps the past as recorded and is minimised only at its
-    /// end. This is for a model with slow steps whose `certificate` stayed long. Returns whether a finding was listed.
+    /// If this is the first finding, the model runs in another process and `certificate` stayed long, lists a finding whose
+    /// proof keeps all earlier operations and is minimised only at its end, and weakens the denied member. Returns true if so.
     fn find_ending(&mut self, object: &mut Object<'_, V::Op>, at: Moment, certificate: &Core) -> bool {
         let is_readable = certificate.irreducible || certificate.members.len() <= SHORT_PROOF;
         // Each such proof costs a sweep of the past, and lists it.
@@ -454,7 +454,7 @@ impl<V: Vocabulary> ObjectCheck<'_, V> {
         true
     }
 
-    /// Whether an entry is required, and can only be denied as a whole.
+    /// Whether the entry `at` must have taken effect and its result has no parts, so that it can only be denied whole.
     fn is_whole(&self, object: &Object<'_, V::Op>, at: usize) -> bool {
         object.entries[at].must && self.check.vocabulary.parts(&object.entries[at].said.op, &[]).is_empty()
     }
@@ -490,7 +490,7 @@ impl<V: Vocabulary> ObjectCheck<'_, V> {
         dropped
     }
 
-    /// Returns the exclusion of the whole entry `denied`, and limits `same_until` accordingly. The caller must weaken the entry.
+    /// Returns the exclusion of the whole entry `denied`, and limits `same_until` accordingly. The caller must weaken it.
     fn record_denial(&mut self, object: &Object<'_, V::Op>, denied: usize) -> Dropped {
         let (said, operation) = (&object.entries[denied].said, object.operation(denied));
         // An operation weakened to any moment may take effect before its invocation.

@@ -63,7 +63,8 @@ fn accesses<'h>(transaction: &'h Value, kind: &str) -> Vec<Access<'h>> {
     steps.map(|(register, value)| (Some(register), value)).collect()
 }
 
-/// Excludes each value that was rolled back from the reads that showed it.
+/// For each aborted read of whole values whose failed write was rolled back, sets the cause's `exclusions` to the reads that
+/// showed the write (only that register, if a read has several).
 fn exclude_values<'h>(operations: &[Operation<'h>], causes: &mut [Cause<'h>]) {
     if causes.iter().all(|cause| cause.name != ABORTED_READ) {
         return;
@@ -95,8 +96,8 @@ fn exclude_values<'h>(operations: &[Operation<'h>], causes: &mut [Cause<'h>]) {
     }
 }
 
-/// Whether an older value is read after `read` returned the `dirty` value (that of a failed write), and before the next
-/// acknowledged write. `known` holds the moment at which each value was first acknowledged or read.
+/// Whether an older value is read after `operations[read]` returned the `dirty` value (that of a failed write), and before the
+/// next acknowledged write or read of `dirty`. `known` holds the moment at which each value was first acknowledged or read.
 fn is_reverted(
     operations: &[Operation<'_>],
     known: &FxHashMap<Access<'_>, Moment>,
@@ -126,8 +127,8 @@ fn is_reverted(
     false
 }
 
-/// Whether a strong read lacks the cause's failed write after another read had shown it. Of the later reads that the
-/// cause does not blame, only the first and the last are examined, since each result may be long.
+/// Whether `cause` is an aborted read, and a strong read lacks its failed write after another read had shown it. Of the later
+/// reads that the cause does not blame, only the first and the last are examined, since each result may be long.
 fn is_rolled_back(operations: &[Operation<'_>], cause: &Cause<'_>) -> bool {
     let written = operations[cause.culprit].argument();
     let shows = |result: &Value| match (result, written) {
@@ -152,7 +153,7 @@ fn is_rolled_back(operations: &[Operation<'_>], cause: &Cause<'_>) -> bool {
 }
 
 /// For each cause whose failed add to a set was rolled back, sets its `exclusions` to ignore the element in the reads that
-/// showed it.
+/// showed it. Skips elements that may have been removed, and does nothing if any operation has an old image.
 fn exclude_elements<'h>(operations: &[Operation<'h>], causes: &mut [Cause<'h>]) {
     // Old images may show the element too, and a remove explains its absence.
     if operations.iter().any(|operation| operation.observed().is_some()) {

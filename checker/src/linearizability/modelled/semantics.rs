@@ -38,17 +38,17 @@ pub enum Weak<O> {
 }
 
 impl<O: Clone> Said<O> {
-    /// A write without a result, which may happen at any moment when weakened, unless others have the same effect.
+    /// The translation of a write without a result. Weakened, it may happen at any moment, unless others have the same effect.
     pub fn change(op: O) -> Self {
         Self { weak: Weak::Anytime(op.clone()), op }
     }
 
-    /// A write without a result, such as a delete, which keeps its interval when weakened.
+    /// The translation of a write without a result, such as a delete, that keeps its interval when weakened.
     pub fn change_in_time(op: O) -> Self {
         Self { weak: Weak::InTime(op.clone()), op }
     }
 
-    /// A read-only call.
+    /// The translation of a read-only call, of which weakening leaves nothing.
     pub fn look(op: O) -> Self {
         Self { op, weak: Weak::Nothing }
     }
@@ -114,12 +114,12 @@ impl<'h> Names<'h> {
         self.part_names
     }
 
-    /// The number of a value.
+    /// The number of `value`. A value not seen before gets the next number.
     pub fn value(&mut self, value: &'h Value) -> Symbol {
         number(&mut self.values, value)
     }
 
-    /// The number of the part (a register, an element) with this name, from 0.
+    /// The number, from 0, of the part (a register, an element) called `name`. A name not seen before gets the next number.
     pub fn part(&mut self, name: &'h Value) -> Symbol {
         let part = number(&mut self.parts, name);
         if self.parts.len() > self.part_names.len() {

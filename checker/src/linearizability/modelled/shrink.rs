@@ -21,17 +21,17 @@ use crate::history::Moment;
 use crate::linearizability::counterexample::minimise::{Core, Minimiser};
 use crate::linearizability::general::{Input, Limits};
 
-/// A window is used only if more than this many entries were called by the time of the violation.
+/// The number of entries called by the time of a violation above which its proof is first sought in a window.
 const LONG: usize = 512;
 /// The number of entries among which members are sought. As many entries before them, weakened, represent the past.
 const WINDOW: usize = 64;
 /// The window may use the budget divided by this.
 const WINDOW_SHARE: u64 = 4;
 
-/// After this many undecided attempts in search of a first proof, the weakened past of a long object counts as too hard.
+/// For a long history, the number of undecided attempts after which the search for a proof in the whole object gives up.
 const PATIENCE: usize = 3;
 
-/// If the past stays as recorded, successive windows begin this many entries before the stuck one.
+/// For `shrink_ending`: how many entries before the one at which the search got stuck each successive window begins.
 const LEADS: [usize; 3] = [WINDOW, 8, 0];
 /// The most steps for shrinking the proof in one of the windows of `LEADS`.
 const ENDING_STEPS: u64 = 200_000;
@@ -124,11 +124,10 @@ impl<V: Vocabulary> Modelled<V> {
         (core.map(|core| window.in_object(core)), search.steps())
     }
 
-    /// Shrinks only the end of a proof, for a model with slow steps.
-    ///
-    /// The history is cut shortly before `at`, and the window after the cut starts from every state that the recorded
-    /// past can leave. Operations that are open at the cut are weakened, so they may take effect on both sides of it.
-    /// That only allows more orders, so if the window has no order, the object has none.
+    /// Finds a proof for a search that got stuck at the moment `at`, keeping the earlier entries as recorded and shrinking only
+    /// its end. Returns it and the steps used. There is none if an entry can be weakened to any moment, or no proof is found.
+    /// The window after a cut shortly before `at` starts from every state that the recorded past can leave. Operations open at
+    /// the cut are weakened and may take effect on both sides of it, which only allows more orders.
     pub(super) fn shrink_ending(
         &self,
         entries: &[Entry<V::Op>],

@@ -17,7 +17,8 @@ impl<V: Vocabulary> Modelled<V> {
         (answer, steps + entries.len() as u64)
     }
 
-    /// The jobs of the entries, with all but the `strong` ones weakened.
+    /// The jobs of `entries`, with all but those at the indices `strong` weakened. Omits weakened reads, weakened jobs that the
+    /// model says cannot help, and jobs called after the last response of a `strong` entry.
     pub(super) fn weakened(&self, entries: &[Entry<V::Op>], strong: &[usize]) -> Vec<Job<V::Op>> {
         let mut is_strong = vec![false; entries.len()];
         strong.iter().for_each(|&at| is_strong[at] = true);
@@ -57,7 +58,7 @@ impl<V: Vocabulary> Modelled<V> {
         (answer, spent + steps)
     }
 
-    /// Searches for an order of `jobs` from any of the `initial` states, and announces the model's slow steps in batches.
+    /// Searches for an order of `jobs` from any of the `initial` states, passing upcoming slow steps to the model in batches.
     /// Returns the answer and the steps used.
     pub(super) fn solve_by_requests(
         &self,

@@ -13,7 +13,8 @@ use super::object::{Action, Entry, Object};
 use crate::collections::index_sort::IndexSort;
 use crate::verdict::{Dropped, Facet};
 
-/// What is left of an entry without its observation of this kind. `None` if the rest constrains nothing.
+/// What is left of `entry` without its observation of `facet`; a write without its acknowledgement becomes indeterminate.
+/// `None` if the rest constrains nothing.
 pub(crate) fn without(entry: Entry, facet: Facet) -> Option<Entry> {
     let action = match (facet, entry.action) {
         (Facet::Acknowledgements, _) => return entry.unanswered().or(Some(entry)),
@@ -27,14 +28,16 @@ pub(crate) fn without(entry: Entry, facet: Facet) -> Option<Entry> {
 }
 
 impl Entry {
-    /// Whether it makes an observation of this kind.
+    /// Whether this entry completed and has a read result, condition outcome or old image, as `facet` selects. For
+    /// acknowledgements, whether making it indeterminate would change its action.
     pub(crate) fn says(&self, facet: Facet) -> bool {
         self.ret.is_some() && without(*self, facet).is_none_or(|left| left.action != self.action)
     }
 }
 
 impl Object<'_> {
-    /// Excludes observations. Each operation is given by its index in [`Object::ops`].
+    /// Removes observations from this object, each given as an index in [`Object::ops`] and a facet. Entries that then
+    /// constrain nothing are removed. Excluding a failed write's acknowledgement makes it an indeterminate entry.
     pub(crate) fn set_aside(&mut self, observations: impl Iterator<Item = (usize, Facet)>) {
         // Entries are removed in one pass at the end, since there may be many.
         let mut gone = FxHashSet::default();
@@ -59,7 +62,8 @@ impl Object<'_> {
         }
     }
 
-    /// Repeats the exclusions that this object's anomalies recorded.
+    /// Applies the exclusions `dropped`, which this object's anomalies recorded, in order. One without an operation excludes
+    /// its facet from all operations.
     pub(crate) fn set_all_aside<'d>(&mut self, dropped: impl Iterator<Item = &'d Dropped>) {
         let mut each = Vec::new();
         for &Dropped { op, facet, .. } in dropped {

@@ -1,6 +1,6 @@
 //! Normalises one object's history into register actions, for the linearizability check.
 //!
-//! This is the only place that applies the rules of `docs/reference/interface.md#functions-and-values` for `register` and
+//! This is the only module that applies the rules of `docs/reference/interface.md#functions-and-values` for `register` and
 //! `cas-register`. Operations that constrain nothing (a failed write, a read that never returned, an eventual read) are
 //! left out. Failed writes are kept in a separate list, because observing one is a distinct anomaly. Values are interned,
 //! so that the engines compare integers.
@@ -13,7 +13,7 @@ use serde_json::Value;
 use crate::history::{Key, Moment, Operation, Outcome, REPLICA_READ};
 use crate::specification::register::{ABSENT, Symbol, symbol};
 
-/// An operation together with its response.
+/// What one register operation did and observed, according to its invocation and response.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Action {
     /// It returned this value.
@@ -205,7 +205,9 @@ fn moment(position: usize) -> Result<Moment, InputError> {
     if position < max as usize { Ok(Moment::of(position)) } else { Err(InputError::TooLong { max }) }
 }
 
-/// The action of one operation; `None` if it is irrelevant. A failed write keeps its value, for [`Object::failed`].
+/// The action of `operation` in the model named `model`, with values interned by `symbol`. `None` for a read that is not `ok`
+/// or not strongly consistent, and for an operation on an index. A failed write keeps its value, for [`Object::failed`]. Fails
+/// for an unknown function or a malformed `cas`.
 pub(crate) fn action_of<'h>(
     model: &'static str,
     operation: &Operation<'h>,

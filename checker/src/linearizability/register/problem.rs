@@ -25,7 +25,7 @@ pub(crate) struct Problem {
 }
 
 impl Problem {
-    /// These jobs, in order of their calls, on an item that is absent at first.
+    /// The problem of ordering `jobs`, given in call order, on an item that is absent at first. All values are below `values`.
     pub(crate) fn new(jobs: Vec<Job<RegisterOp>>, values: usize) -> Self {
         Self { work: jobs.len() as u64, jobs, values, initial: vec![ABSENT] }
     }
@@ -34,7 +34,8 @@ impl Problem {
         Self::new(object.entries.iter().map(as_recorded).collect(), object.values.len())
     }
 
-    /// The history of an object without these kinds of observation, and the index of each job in the whole history.
+    /// The problem for `object` without the `ignored` kinds of observation, and for each of its jobs the index in
+    /// `object.entries`.
     pub(crate) fn without(object: &Object<'_>, ignored: &[Facet]) -> (Self, IdVec<JobId, JobId>) {
         let left = |&entry: &Entry| ignored.iter().try_fold(entry, |entry, &facet| without(entry, facet));
         let entries = numbered::<JobId, _>(&object.entries);
@@ -44,7 +45,8 @@ impl Problem {
     }
 }
 
-/// The job of an entry as it is.
+/// The job of `entry` with all its observations. It is optional if the entry is indeterminate, and needs `Need::Never` if the
+/// response contradicts itself.
 pub(crate) fn as_recorded(entry: &Entry) -> Job<RegisterOp> {
     let (need, set) = match entry.action {
         Action::Read(value) | Action::Met(value) => (Need::Is(value), None),
@@ -61,7 +63,7 @@ pub(crate) fn as_recorded(entry: &Entry) -> Job<RegisterOp> {
     Job { op: RegisterOp { need, set }, call, ret, must: entry.ret.is_some() }
 }
 
-/// The effect of a write whose response is ignored.
+/// The precondition and effect of a write whose response is ignored. `None` if `entry` writes nothing.
 pub(crate) fn bare(entry: &Entry) -> Option<RegisterOp> {
     let need = match entry.action {
         Action::Read(_) | Action::Refused { .. } | Action::Met(_) => return None,

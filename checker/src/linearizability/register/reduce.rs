@@ -77,7 +77,7 @@ struct Fact {
 }
 
 impl Fact {
-    /// Records the interval of a job that demands the value.
+    /// Lowers `first_ret` and `first_call` to those of `job`, a mandatory job that needs the value.
     fn observed_by(&mut self, job: &Job<RegisterOp>) {
         self.first_ret = self.first_ret.min(job.ret);
         self.first_call = self.first_call.min(job.call);
@@ -156,7 +156,8 @@ impl Draft {
         }
     }
 
-    /// Records the value that a job needs, and adds it to `raised` if its status changed.
+    /// Marks the value that the job `at` needs as needed, and as demanded if the job is mandatory. Pushes the value to `raised`
+    /// if either mark is new.
     fn need(&mut self, at: usize, raised: &mut Vec<Symbol>) {
         let Job { op: RegisterOp { need: Need::Is(value), .. }, must, .. } = self.jobs[at] else { return };
         let fact = &mut self.facts[value as usize];
@@ -172,9 +173,9 @@ impl Draft {
         Buckets::of_indexes(self.facts.len(), self.jobs.iter().map(writes))
     }
 
-    /// Narrows the interval of each decided writer to that in which its value is first needed. A writer's interval is
-    /// final once the intervals of all decided writers that need its value are. Writers in a cycle never become final,
-    /// and cannot take effect anyway.
+    /// Narrows the interval of each optional write that was made mandatory to that in which its value is first needed. The call
+    /// stays if some job needs a value not to be current. Writes are narrowed after those that need their value; those in a
+    /// cycle are skipped, and cannot take effect anyway.
     fn tighten(&mut self) {
         let mut is_decided = vec![false; self.jobs.len()];
         for &at in &self.decided {
@@ -213,7 +214,8 @@ impl Draft {
         }
     }
 
-    /// Drops the jobs that are not kept, and maps all values that no job needs or avoids to one symbol.
+    /// Returns the reduced problem: without useless optional deletes and the jobs that are not kept, and with one symbol for
+    /// all values that no job needs to be current or not current.
     fn finish(mut self) -> Reduced {
         self.drop_idle_deletes();
         let junk = symbol(self.facts.len());

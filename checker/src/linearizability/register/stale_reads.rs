@@ -47,7 +47,8 @@ fn shows_state(entry: &Entry) -> bool {
     entry.ret.is_some() && (entry.saw().is_some() || entry.action.wrote().is_some())
 }
 
-/// The problem in which every read but the `current` one may be stale.
+/// The search problem for `object` in which every read may be stale. `current`, if given, is added as a job that keeps its
+/// interval.
 pub(crate) fn relaxed(object: &Object<'_>, current: Option<Job<RegisterOp>>) -> Problem {
     let mut jobs = Vec::from_iter(current);
     // Of the reads of one value, only the first to end matters.

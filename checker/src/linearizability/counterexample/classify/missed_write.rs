@@ -22,7 +22,7 @@ use crate::linearizability::register::object::{Action, Entry};
 use crate::linearizability::register::stale_reads::closing_reads;
 use crate::specification::register::{ABSENT, Symbol};
 
-/// How many responses are examined one by one, from the first that another write of their value may explain.
+/// The maximum number of responses tested one by one for whether a further write of the old value explains them.
 pub(super) const DOUBTFUL: usize = 8;
 
 /// A response that a stale read explains, without proof that a write was lost.
@@ -58,7 +58,7 @@ pub(crate) struct Reversion {
     pub(super) causes: Causes,
 }
 
-/// The evidence that the write of `new` was undone. `is_resent`: the old value's write may have been sent again.
+/// The evidence that the write of `new` was permanently undone. `is_resent`: the old value's write may have been sent again.
 pub(super) fn undone(new: Symbol, is_resent: bool) -> Evidence {
     Evidence {
         is_old_state: false,
@@ -92,7 +92,7 @@ impl<'c> Classifier<'c, '_> {
         0..self.object.entries.len()
     }
 
-    /// Classifies the reappearance of an old value.
+    /// Classifies the reappearance of an old value as a stale read, a CAS applied to the old value, or a permanent reversion.
     pub(super) fn shape_of_return(&self, back: Reappearance) -> Shape {
         if let Some(stale) = self.deleted_before(&back) {
             let later = Some(self.entry(back.seer).op);
@@ -248,7 +248,7 @@ impl<'c> Classifier<'c, '_> {
         value == ABSENT || self.writers(value).next().is_some()
     }
 
-    /// Whether a value was stored only before this write began.
+    /// Whether `value` was stored only before `write` began: all its writes had ended, or it has one writer and had been seen.
     fn was_replaced_by(&self, value: Symbol, write: &Entry) -> bool {
         let was_seen =
             self.object.entries.iter().any(|entry| entry.saw() == Some(value) && entry.precedes(write));
@@ -311,7 +311,7 @@ impl<'c> Classifier<'c, '_> {
         self.not_brought_back((back.old, observer), (back.new, back.newer)).is_some()
     }
 
-    /// The acknowledged writes that certainly came after the old value.
+    /// The entries of the acknowledged writes of other values that certainly came after the old value.
     pub(super) fn overwrites(&self, back: &Reappearance) -> impl Iterator<Item = usize> {
         let (old, only) = (back.old, self.only_writer(back.old));
         let old_by = self.old_by(back).min(only.and_then(|at| self.entry(at).ret).unwrap_or(END));
@@ -332,7 +332,7 @@ impl<'c> Classifier<'c, '_> {
         }
     }
 
-    /// The values that are certainly newer than the old one: those stored before the entry `last` saw the old value
+    /// The values that are certainly newer than the old one: those written or seen after it and before the entry `last` saw it
     /// again, and those written on top of them.
     fn newer_values(&self, back: &Reappearance, last: usize) -> FxHashSet<Symbol> {
         let old_by = self.old_by(back);
@@ -403,8 +403,8 @@ impl<'c> Classifier<'c, '_> {
         self.recorded.entries.iter().filter(counts).collect()
     }
 
-    /// A conditional write, begun after `since`, that acted on the old value without returning it: an indeterminate one whose
-    /// value was seen, or one that was rejected although it required the newer value.
+    /// The first conditional write, begun after `back.newer` ended and after `since`, that acted on the old value without
+    /// returning it: an indeterminate one whose value was seen, or one that was rejected although it required the newer value.
     pub(super) fn acted_on_old(&self, back: &Reappearance, since: Option<Moment>) -> Option<usize> {
         let newer = self.entry(back.newer);
         let may_follow = |entry: &&Entry| {
@@ -460,7 +460,8 @@ impl<'c> Classifier<'c, '_> {
         })
     }
 
-    /// An entry that saw the old value before the newer one, if the old value's write may have been applied twice.
+    /// The first entry that saw the old value by the end of `back.newer`. `None` unless that value's write may have applied
+    /// twice.
     fn seen_before(&self, back: &Reappearance) -> Option<usize> {
         let ended = self.entry(back.newer).ret;
         let saw_it = |&at: &usize| self.entry(at).saw() == Some(back.old) && self.entry(at).ret <= ended;

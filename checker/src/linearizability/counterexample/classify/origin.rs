@@ -22,6 +22,7 @@ use crate::history::Moment;
 use crate::linearizability::register::object::{Action, Entry};
 use crate::specification::register::{ABSENT, Symbol};
 
+/// Where an impossible value came from.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Origin {
     /// No operation wrote it.
@@ -90,7 +91,7 @@ fn reach(from: impl IntoIterator<Item = Symbol>, steps: impl Iterator<Item = (Sy
 }
 
 impl Classifier<'_, '_> {
-    /// The first member that observed an impossible value.
+    /// The observation of the first member that saw an impossible value, with that value's origin.
     pub(super) fn unwritten(&self) -> Option<Unwritten> {
         self.members.iter().find_map(|&seer| self.origin_of_what_was_seen_by(seer))
     }
@@ -132,7 +133,8 @@ impl Classifier<'_, '_> {
         writes.any(|write| matches!(write.action, Action::Write { .. }) && write.call < before)
     }
 
-    /// The first write of `value` that was invoked after `ret`, or else the first such write of one of its `sources`.
+    /// The index of the first write of `value` that was invoked after `ret`, or else of the first such write of one of
+    /// `sources`, the values from which conditional writes lead to `value`.
     fn future_writer(&self, value: Symbol, ret: Moment, sources: &Values) -> Option<usize> {
         let indirect = self
             .places()
@@ -140,7 +142,8 @@ impl Classifier<'_, '_> {
         self.writers(value).chain(indirect).find(|&at| self.entry(at).call > ret)
     }
 
-    /// One of a value's `sources` that nothing wrote. A cycle of conditional writes has none, and is a different anomaly.
+    /// A value that nothing wrote among `sources`, the values from which conditional writes lead to `value`; the nearest is
+    /// preferred. `None` if all have writers, as in a cycle of conditional writes, which is a different anomaly.
     fn unwritten_source(&self, value: Symbol, mut sources: Values) -> Option<Symbol> {
         sources.retain(|&source| self.writers(source).next().is_none());
         let nearest = self.chain(value).into_iter().find(|source| sources.contains(source));

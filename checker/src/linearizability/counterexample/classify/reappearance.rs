@@ -66,7 +66,8 @@ impl Classifier<'_, '_> {
         self.return_of_the_old().map(|back| self.shape_of_return(back))
     }
 
-    /// The reappearance in which `seer` missed a competing write that had ended before it began.
+    /// The reappearance in which the entry `seer` missed one of the competing writes `rivals`: of those that are members and
+    /// ended before `seer` began, the one that ended last. `None` if there is none, or if `seer` saw its value.
     pub(super) fn return_after_rival(&self, rivals: &CompetingWrites, seer: usize) -> Option<Reappearance> {
         let old = self.entry(seer).saw()?;
         let is_newer = |&at: &usize| self.members.contains(&at) && self.entry(at).precedes(self.entry(seer));
@@ -83,7 +84,8 @@ impl Classifier<'_, '_> {
         })
     }
 
-    /// The last acknowledged write that a member can have seen.
+    /// The last acknowledged write of the value that the entry `seer` saw, of those invoked before `seer` ended. `None` if it
+    /// saw absence or nothing.
     fn shown_by(&self, seer: usize) -> Option<usize> {
         let seer = self.entry(seer);
         let in_time = |&at: &usize| self.entry(at).ret.is_some() && Some(self.entry(at).call) < seer.ret;
@@ -211,7 +213,8 @@ impl Classifier<'_, '_> {
         write != seer && write != newer && Some(self.entry(write).call) < self.entry(seer).ret
     }
 
-    /// Whether a write may have taken effect after `newer`.
+    /// Whether the entry `write` may have taken effect after `newer`. A write in `spent` counts as ended with the member that
+    /// showed its effect.
     fn may_follow(&self, write: usize, newer: usize, spent: &[AppliedWrite]) -> bool {
         let applied_by = ended_with(spent, write);
         applied_by != newer && self.entry(applied_by).ret.is_none_or(|ret| ret > self.entry(newer).call)
@@ -242,7 +245,8 @@ impl Classifier<'_, '_> {
         spent
     }
 
-    /// Whether the writes that satisfy `counts` can lead from `first` to `value`.
+    /// Whether the writes whose entries satisfy `counts` can turn the value `first` into `value`, by a chain of conditional
+    /// writes that starts at `first` or at an unconditional write.
     fn is_brought(&self, value: Symbol, first: Symbol, counts: impl Fn(usize) -> bool) -> bool {
         let mut needed: FxHashSet<Symbol> = [value].into_iter().collect();
         let mut next = vec![value];
@@ -260,9 +264,8 @@ impl Classifier<'_, '_> {
         false
     }
 
-    /// Handles write, delete, read of the item, read of absence, where the first three follow each other in real time.
-    /// The absence looks like an old value but is correct, so the result blames the read of the item. `None` for any
-    /// other pattern.
+    /// If `back` is the sequence write, delete, read of the item, read of absence (the first three in real-time order), returns
+    /// the reappearance that blames the read of the item: the absence looks like an old value but is correct. Otherwise `None`.
     pub(super) fn deleted_before(&self, back: &Reappearance) -> Option<Reappearance> {
         let Reappearance { newer, old, new, .. } = *back;
         let is_read = self.entry(newer).action.wrote().is_none();

@@ -19,8 +19,8 @@ use crate::specification::register::{ABSENT, Symbol};
 use crate::verdict::Facet;
 
 impl Classifier<'_, '_> {
-    /// An alternative explanation when only reads saw the newer value: they were stale, and the old value never went away.
-    /// The newer value must also have been possible before the old one, as absence always is.
+    /// Explains `back` by stale reads of the newer value, the old value never having gone away. `None` unless only reads saw
+    /// the newer value and it was possible before the old one, as absence always is. `also` names the other causes that fit.
     pub(super) fn missed_write(&self, back: &Reappearance, also: Vec<&'static str>) -> Option<Stale> {
         let chain = self.unbroken(back);
         let (earliest, shown) = self.witnesses_of_chain(back, &chain)?;
@@ -70,14 +70,15 @@ impl Classifier<'_, '_> {
         Some((earliest, cited))
     }
 
-    /// Whether an entry wrote or saw one of these values before `later` began.
+    /// Whether the entry `at` ended before the entry `later` began and left one of `values` current, by writing or seeing it.
     fn shows_before(&self, at: usize, values: &FxHashSet<Symbol>, later: usize) -> bool {
         self.in_force_after(at).is_some_and(|value| values.contains(&value))
             && self.entry(at).precedes(self.entry(later))
     }
 
-    /// An alternative explanation when an indeterminate write seemed applied already: the reads that showed it were stale,
-    /// and it was applied later. One of them must be among the `cures`.
+    /// Explains `back` by stale reads, if an indeterminate write of the old value seemed to be applied before `back.newer`: the
+    /// reads that showed it were stale, and it was applied later. `None` unless the read that showed it is among `cures`, each
+    /// an entry and a part of its response.
     pub(super) fn stale_before_applied(
         &self,
         back: &Reappearance,

@@ -12,10 +12,10 @@ use super::{Mode, Sweep};
 use crate::collections::ids::Id;
 use crate::specification::Model;
 
-/// The steps of this many rows are announced together. It bounds the waste if the sweep is never resumed.
+/// The most rows whose steps are announced in one batch. It bounds the waste if the sweep is never resumed.
 const ROWS: usize = 64;
 
-/// The states that those steps lead to should take no more bytes than this.
+/// The target for the total size, in bytes, of the states that one batch of announced steps leads to.
 const BYTES: usize = 1 << 20;
 
 impl<M: Model> Sweep<'_, M> {
@@ -26,7 +26,7 @@ impl<M: Model> Sweep<'_, M> {
         states.into_iter().map(|state| self.states.get(state).clone()).collect()
     }
 
-    /// Announces a job that is tried in every configuration.
+    /// Announces the step of applying `job` in the state of each current configuration.
     pub(super) fn prefetch_call(&self, job: JobId) {
         let rows = self.frontier.chunks_exact(self.open_jobs.layout.stride());
         self.states.prefetch(self.input, rows.map(|row| (configuration::state(row), job)));

@@ -12,7 +12,7 @@ use super::super::configuration::Link;
 use super::super::hash::mix;
 use super::super::{JobId, Moment};
 
-/// Where a job joins a partial order.
+/// Where a job is inserted into a candidate's order.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Position {
     /// At its end.
@@ -28,7 +28,7 @@ pub(super) enum Position {
 /// A job can still be inserted just before it, if the job had been called by then and the write leads to the same state
 /// anyway. Nothing after the write changes. So the search need not guess early which writes were overwritten unseen.
 ///
-/// For example, writes of 1 and 2 overlap, and the write of 2 returns first and is placed. When the write of 1 returns,
+/// For example, writes of 1 and 2 overlap, and the write of 2 returns first and is applied. When the write of 1 returns,
 /// it can be *hidden* before the write of 2, so that the state stays 2.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Overwrite {
@@ -72,7 +72,8 @@ impl Candidate {
         self.applied[word] ^= 1 << (slot % 64);
     }
 
-    /// A hash that ignores which indeterminate jobs were used. Candidates with the same one count as duplicates.
+    /// A hash of the state, the applied open jobs and the state before the `Overwrite`. It ignores which indeterminate jobs
+    /// were used. Candidates with the same one count as duplicates.
     pub(super) fn fingerprint(&self) -> u64 {
         let before = self.overwrite.map_or(u32::MAX, |overwrite| overwrite.before);
         let words = self.applied.iter().zip(1..).filter(|&(&word, _)| word != 0);
@@ -100,7 +101,7 @@ pub(super) struct Spent {
 }
 
 impl Spent {
-    /// The count of each class. Classes beyond the end are unused.
+    /// How many members of each class have taken effect, indexed by class. Classes beyond the end have a count of zero.
     pub(super) fn counts(&self) -> Rc<Vec<u32>> {
         let mut counts = self.counts.clone().unwrap_or_default();
         if let Some(class) = self.last.map(|class| class as usize) {

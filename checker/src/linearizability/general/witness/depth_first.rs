@@ -52,7 +52,7 @@ struct Node {
     origin: Option<(usize, JobId)>,
 }
 
-/// A job to try after a node.
+/// An untried extension: applying the job `open` to the candidate of the node with index `node`.
 struct Task {
     node: usize,
     open: OpenJob,
@@ -233,7 +233,8 @@ impl<M: Model> DepthFirst<'_, M> {
         }
     }
 
-    /// Schedules a node, unless it is a duplicate.
+    /// Stores `node`, schedules its tasks, and records progress if its level is a new furthest. Does nothing if an equal
+    /// candidate has reached that level with no more indeterminate jobs.
     fn visit(&mut self, node: Node) {
         let level = node.level;
         let least = self.seen.entry((level, node.candidate.fingerprint())).or_insert(u32::MAX);
@@ -259,7 +260,8 @@ impl<M: Model> DepthFirst<'_, M> {
         self.nodes.len() - 1
     }
 
-    /// Puts a node's open writes before all other tasks.
+    /// Pushes a task for each open write that the node has not applied, to be tried before all older tasks. Earlier interval
+    /// midpoints go first, and writes that must wait for another one go last.
     fn schedule(&mut self, node: usize) {
         let Node { level, target, candidate, .. } = &self.nodes[node];
         let open = self.levels.get(*level).writes.iter().filter(|write| !candidate.has(write.slot));

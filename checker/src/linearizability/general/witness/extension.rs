@@ -18,7 +18,7 @@ use super::ranking::Ranking;
 use crate::collections::ids::Id;
 use crate::specification::Model;
 
-/// This many cached transitions of reads count as one step.
+/// How many tests of open reads count as one step of the search's budget.
 const READS_PER_STEP: usize = 8;
 
 /// What makes a candidate less promising for [`Ranking::JustInTime`]. These values only affect speed, and were tuned on
@@ -35,7 +35,7 @@ mod penalty {
     pub(super) const DETOUR: i64 = 12;
 }
 
-/// The candidates of one attempt.
+/// The candidates of one run of the witness search from the start of the history, by level, with their states and paths.
 pub(super) struct Candidates<'a, M: Model> {
     input: &'a Input<'a, M>,
     guide: &'a dyn Guide<M>,
@@ -54,7 +54,7 @@ pub(super) struct Candidates<'a, M: Model> {
     pub(super) steps: u64,
 }
 
-/// A job, and the slot that records its use. An indeterminate job has none.
+/// A job, and the index of the bit that records its use in a candidate. An indeterminate job has no bit.
 type Move = (JobId, Option<u32>);
 
 impl<'a, M: Model> Candidates<'a, M> {
@@ -102,7 +102,8 @@ impl<'a, M: Model> Candidates<'a, M> {
         }
     }
 
-    /// Performs a level's most promising task. Returns whether it had one.
+    /// Performs the task with the lowest penalty among those of `level` for `source` (open or indeterminate jobs). Returns
+    /// whether there was one.
     pub(super) fn extend(&mut self, level: usize, source: Source) -> bool {
         let Some((index, reach)) = self.levels.take(level, source) else { return false };
         let Some(target) = self.levels.get(level).target else { return false };
@@ -139,7 +140,7 @@ impl<'a, M: Model> Candidates<'a, M> {
         true
     }
 
-    /// Tries each open write. Of equal ones, only the first to return is tried.
+    /// Extends `from` by each open write that it has not applied. Of equal writes, only the first to return is tried.
     fn try_open_jobs(&mut self, level: usize, from: &Candidate, reach: Reach) {
         let open = self.levels.get(level).writes.iter().filter(|write| !from.has(write.slot));
         self.states.prefetch(self.input, open.map(|write| (from.state, write.job)));
@@ -154,7 +155,7 @@ impl<'a, M: Model> Candidates<'a, M> {
         }
     }
 
-    /// Tries the next member of each class, the newest classes first.
+    /// Extends `from` by the next unused member of each class, if it was called by `now`, the newest classes first.
     fn try_indeterminate_jobs(&mut self, level: usize, from: &Candidate, now: Moment, reach: Reach) {
         let Input { timeline, jobs, .. } = self.input;
         let called = timeline.classes.partition_point(|members| jobs[members[0].index()].call <= now);
@@ -177,8 +178,8 @@ impl<'a, M: Model> Candidates<'a, M> {
         }
     }
 
-    /// Adds the candidates in which a job joins `from`, either at the end or hidden before the overwrite. With
-    /// [`Reach::Direct`], the returning job must follow it.
+    /// Adds the candidates in which `job` joins `from`, at the end or (unless the ranking is by timing) hidden before the
+    /// overwrite. With [`Reach::Direct`], the returning job must follow it.
     fn try_job(&mut self, level: usize, from: &Candidate, (job, slot): Move, reach: Reach) {
         let Some(target) = self.levels.get(level).target else { return };
         if self.ranking == Ranking::Timing {
@@ -286,8 +287,7 @@ impl<'a, M: Model> Candidates<'a, M> {
         Some(extended)
     }
 
-    /// The ranking penalty for applying an operation before it returns. Lower is better: it is negative for a read, and zero or
-    /// positive for a write.
+    /// The ranking penalty for applying `job` before it returns: negative for a read, and zero or positive for a write.
     fn penalty(&self, job: JobId) -> i64 {
         if self.input.model.is_read(&self.input.jobs[job.index()].op) {
             self.early_read()
@@ -305,7 +305,8 @@ impl<'a, M: Model> Candidates<'a, M> {
         }
     }
 
-    /// Applies the open reads that match at a position, starting with the read at index `first`.
+    /// Applies to `candidate` those open reads of `level`, from index `first` on, that match its state at `position`: the state
+    /// before the overwrite if that is `Hidden`, else the last state. Each lowers the candidate's penalty.
     fn apply_reads(&mut self, level: usize, first: usize, candidate: &mut Candidate, position: Position) {
         let (position, state, now) = match (position, candidate.overwrite) {
             (Position::Hidden, Some(overwrite)) => (position, overwrite.before, overwrite.at),
@@ -326,7 +327,8 @@ impl<'a, M: Model> Candidates<'a, M> {
         }
     }
 
-    /// Moves a candidate past the returns of the jobs that it has applied, and schedules it there.
+    /// Moves `candidate` from `level` past the returns of the jobs that it has applied, and schedules it at the level reached.
+    /// Sets `self.order` instead if it passes the last return.
     fn add(&mut self, mut level: usize, mut candidate: Candidate) {
         loop {
             let Some(target) = self.levels.get(level).target else {
@@ -351,13 +353,14 @@ impl<'a, M: Model> Candidates<'a, M> {
         }
     }
 
-    /// Lets an optional job return without effect.
+    /// Moves `candidate` past the return at `level` without applying that job, which must be optional, and schedules it.
     fn pass(&mut self, level: usize, mut candidate: Candidate) {
         let level = self.enter_next(level, &mut candidate);
         self.add(level, candidate);
     }
 
-    /// Moves a candidate to the next level, whose number it returns.
+    /// Applies to `candidate` the matching reads that are new at the next level, creating that level if needed. Returns `level
+    /// + 1`.
     fn enter_next(&mut self, level: usize, candidate: &mut Candidate) -> usize {
         if level + 1 == self.levels.kept().end {
             self.levels.advance(self.input);
@@ -370,7 +373,7 @@ impl<'a, M: Model> Candidates<'a, M> {
         self.states.next(state, &self.input.jobs[job.index()].op, self.input.timeline.op_of[job])
     }
 
-    /// The jobs of a candidate, with each hidden one before its overwrite.
+    /// The jobs of a candidate in linearization order, with each hidden one before its overwrite.
     fn order_of(&self, candidate: &Candidate) -> Vec<JobId> {
         let (mut order, mut since_overwrite) = (Vec::new(), Vec::new());
         for (job, position) in self.paths.order(candidate.path) {

@@ -37,7 +37,7 @@ impl OpenJob {
     }
 }
 
-/// The jobs with which a candidate is extended.
+/// The kind of job with which a candidate is extended: an open one that will return, or an indeterminate one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Source {
     Open,
@@ -102,8 +102,8 @@ impl Levels {
         &self.levels[level - self.first]
     }
 
-    /// Advances the timeline to the next return and appends its level, with the operations that are open then and no candidates
-    /// yet.
+    /// Advances the timeline to the next return and appends its level, with the jobs that are open then and no candidates yet.
+    /// After the last return, the new level has no `target`.
     pub(super) fn advance<M: Model>(&mut self, input: &Input<'_, M>) {
         let mut level = Level::default();
         if let Some(Level { target: Some(returned), reads, writes, .. }) = self.levels.back() {

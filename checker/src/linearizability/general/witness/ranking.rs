@@ -4,7 +4,7 @@
 //! search revisits earlier levels in ever wider *rounds*, numbered by `round`. A *task* is an untried extension, and its
 //! *source* is either the pending or the indeterminate operations.
 
-/// Which candidates are the most promising.
+/// A rule for which candidates the search extends first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(in super::super) enum Ranking {
     /// Prefers candidates that apply the fewest writes ahead of their returns. It suits writes that hide earlier ones,

@@ -23,14 +23,15 @@ use crate::specification::Model;
 
 /// The longest backjump, in writes.
 const FURTHEST: usize = 256;
-/// How many earlier states are tried at once.
+/// How many earlier states are tested for a rejected job in one batch of requests to the model.
 const PROBES: usize = 8;
-/// Only this many classes of indeterminate jobs are tried: those with the latest calls.
+/// The most classes of indeterminate jobs that are tried at a node. Those with the latest calls are chosen.
 const CLASSES: usize = 12;
 
 impl<M: Model> DepthFirst<'_, M> {
-    /// Revises the guess that keeps the node `stuck` from passing its level. Returns false if it finds no such guess,
-    /// or has revised it before.
+    /// Backjumps from the node `stuck`: finds the write that left the last state in which the rejected job was accepted, and
+    /// reschedules an earlier node to apply that write sooner or, if it is indeterminate, retracts it. Returns false if it
+    /// finds no such write, or has made this revision before.
     pub(super) fn backjump(&mut self, stuck: usize) -> bool {
         // Find the latest ancestor whose state accepts the rejected job. The culprit is the job that left that state.
         let path: Vec<usize> = self.ancestors(stuck).take(FURTHEST).collect();
@@ -124,7 +125,8 @@ impl<M: Model> DepthFirst<'_, M> {
         unused.iter().take(CLASSES).map(|members| members[..length].to_vec()).collect()
     }
 
-    /// Applies each run to `node`, and schedules those of the `rejected` jobs that the resulting state accepts.
+    /// Applies each of `runs` (sequences of indeterminate jobs) to `node`, and schedules those of the `rejected` jobs that the
+    /// resulting state accepts.
     fn enable(&mut self, node: usize, runs: &[Vec<JobId>], rejected: &[OpenJob]) {
         self.states.prefetch(self.input, runs.iter().map(|run| (self.state(node), run[0])));
         let ends =

@@ -5,7 +5,7 @@
 //! *penalty* ranks higher.
 //!
 //! A job most likely takes effect near the middle of its interval. So a write is penalised for each pending job that it
-//! overtakes, by how far apart their middles are. For example, of enqueues over 0..10 and 7..9, the first is placed first,
+//! overtakes, by how far apart their middles are. For example, of enqueues over 0..10 and 7..9, the first is applied first,
 //! although it returns later. The penalty stays after both have returned, since the state may still depend on that guess.
 
 use super::super::super::JobId;
@@ -15,7 +15,7 @@ use super::{Candidates, Move};
 use crate::collections::ids::Id;
 use crate::specification::Model;
 
-/// The penalty for overtaking a job whose interval barely overlaps.
+/// The penalty for overtaking a job whose interval barely overlaps the write's. It shrinks as their midpoints get closer.
 const OVERTAKING: i64 = 100;
 /// The reward (a negative penalty) for applying an open read, since a read that matches confirms the guesses before it.
 pub(super) const EARLY_READ: i64 = -150;
@@ -70,7 +70,7 @@ impl<M: Model> Candidates<'_, M> {
         }
     }
 
-    /// The penalty for placing a write before the open jobs that a candidate has not applied.
+    /// The penalty for applying the write `job` before the open jobs with earlier midpoints that `from` has not applied.
     fn overtaking_penalty(&mut self, level: usize, from: &Candidate, job: JobId, slot: u32) -> i64 {
         let level = self.levels.get(level);
         self.steps += (level.writes.len() / super::READS_PER_STEP) as u64;
@@ -83,7 +83,8 @@ impl<M: Model> Candidates<'_, M> {
             .sum()
     }
 
-    /// The penalty for using one of these equal indeterminate jobs. Most take effect soon after their call, or never.
+    /// The penalty for using one of `members`, equal indeterminate jobs, at `level`. It grows with the logarithm of the time
+    /// since the latest of their calls, since most take effect soon after their call, or never.
     pub(super) fn age_penalty(&self, level: usize, members: &[JobId]) -> i64 {
         let level = self.levels.get(level);
         let Some(target) = level.target else { return INDETERMINATE };
