@@ -1,7 +1,7 @@
 //! Sensitivity: how likely was this run to detect a fault?
 //!
-//! A *fault* here is a simulated defect, such as a lost write, and not a nemesis fault. A *site* is a place in the history where
-//! one can be injected. A *tally* counts the faults of one kind that were tried and detected.
+//! A *fault* here is a simulated defect, such as a lost write, and not a nemesis fault. A *site* is a point in the history
+//! where one can be injected. A *tally* counts the faults of one kind that were tried and detected.
 //!
 //! A check passes either because nothing was wrong or because the run could not have noticed. To distinguish the two,
 //! copies of a valid history each get one injected fault (a mutation) and are checked again. The fraction that the check
@@ -36,10 +36,10 @@ use crate::anomaly::{self, Anomaly};
 
 /// The suffix of fault kinds that occur while another write to the item is in progress. Most such wrong responses would be
 /// correct in another order of the writes, so no test could detect them. These kinds are reported separately and do not
-/// count against a run: the same faults show without contention, and exposure measures whether there was contention.
+/// count against a run: the same faults show without contention, and contention is measured separately.
 pub const AMID_WRITES: &str = "-amid-writes";
 
-/// The suffix of the tallies of a run's [end](ending).
+/// The suffix in the name of a tally that covers only the last tenth of a kind's sites: the run's [end](ending).
 pub(crate) const AT_END: &str = "-at-end";
 
 /// A fault kind: an acknowledged transfer had no effect.
@@ -54,13 +54,15 @@ pub(crate) const CHECK_IGNORED: &str = "check-ignored";
 /// A fault kind: one reader observes two writes in the opposite order from other readers.
 pub(crate) const LONG_FORK: &str = "long-fork";
 
-/// Whether this kind of fault counts towards the sensitivity that a run must reach.
+/// Whether this kind of fault counts towards the sensitivity that a run must reach: true unless its name ends in
+/// `-amid-writes`.
 #[must_use]
 pub fn is_judged(kind: &str) -> bool {
     !kind.ends_with(AMID_WRITES)
 }
 
-/// The anomaly that a fault of this kind causes. If that anomaly is allowed, the kind need not be detected.
+/// The name of the anomaly that a fault of this kind causes, ignoring the suffixes `-amid-writes` and `-at-end`. By default
+/// that is the kind's own name. If the anomaly is allowed, the kind need not be detected.
 #[must_use]
 pub fn shows_as(kind: &str) -> &str {
     match ending::without_end(kind.strip_suffix(AMID_WRITES).unwrap_or(kind)) {
@@ -136,8 +138,8 @@ impl Tally {
         self.refuted as f64 / self.injected.max(1) as f64
     }
 
-    /// The 95 % confidence interval of that fraction over all sites: Wilson's score interval (Wilson 1927). It is a single
-    /// point if every site was tried.
+    /// The 95 % confidence interval, `[low, high]`, of the fraction of faults that would be detected over all sites: Wilson's
+    /// score interval (Wilson 1927). It is a single point if every site was tried, and `[0, 1]` if none was.
     #[must_use]
     pub fn interval(&self) -> [f64; 2] {
         let is_complete = self.injected > 0 && self.injected >= self.places;
@@ -157,7 +159,8 @@ impl Tally {
         [(middle - half).max(0.0), (middle + half).min(1.0)]
     }
 
-    /// The most common reason why a fault was not detected.
+    /// The most common reason why a fault was not detected; on a tie, the first by name. `None` if all faults were detected, or
+    /// if the reason's name is unknown.
     #[must_use]
     pub fn main_reason(&self) -> Option<&'static Reason> {
         let most = self.rest.iter().max_by_key(|&(name, &count)| (count, std::cmp::Reverse(name)))?;
@@ -185,56 +188,56 @@ pub struct Reason {
     pub advice: &'static str,
 }
 
-/// The item was never observed again.
+/// A fault went undetected because the item was never observed again.
 pub static NO_LATER_READ: Reason = Reason {
     name: "no-later-read",
     about: "the item was never observed again",
     advice: "read more, or use fewer keys, so that items are observed again",
 };
 
-/// The next write overwrote the difference without observing it.
+/// A fault went undetected because the next write overwrote the item without observing it.
 pub static NEXT_WRITE_IS_BLIND: Reason = Reason {
     name: "next-write-is-blind",
     about: "the next write was unconditional and returned no old image",
     advice: "use conditional writes or writes that return old images, or read more between writes",
 };
 
-/// Indeterminate operations explain the mutated history.
+/// A fault went undetected because indeterminate operations explain the mutated history.
 pub static INDETERMINATE: Reason = Reason {
     name: "indeterminate",
     about: "an indeterminate operation explains it, or would have been the one to observe it",
     advice: "reduce indeterminate operations: shorter or fewer faults, or a longer --timeout",
 };
 
-/// Overlapping operations could have taken effect in another order.
+/// A fault went undetected because overlapping operations could have taken effect in another order.
 pub static CONCURRENT: Reason = Reason {
     name: "concurrent",
     about: "concurrent operations could have been applied in another order",
     advice: "reduce contention: more keys, or a lower --concurrency",
 };
 
-/// The responses fit both the correct and the mutated state.
+/// A fault went undetected because the responses fit both the correct and the mutated state.
 pub static INDISTINGUISHABLE: Reason = Reason {
     name: "indistinguishable",
     about: "the responses fit both the correct and the mutated state",
     advice: "use a server that returns old images, or read more",
 };
 
-/// The checker's budget ran out.
+/// A fault went undetected because the check could not decide the mutated history within its budget.
 pub static UNDECIDED: Reason = Reason {
     name: "undecided",
     about: "the check could not decide the mutated history",
     advice: "use fewer operations per key (--ops-per-key), or a server that returns old images",
 };
 
-/// Eventual consistency permits the mutated response.
+/// A fault went undetected because eventual consistency permits the mutated response.
 pub static EXCUSED: Reason = Reason {
     name: "excused",
     about: "the missing write was unacknowledged, superseded, or unknown to every reader",
     advice: "use fewer keys, or let each client revisit its keys more often",
 };
 
-/// All reasons.
+/// All the reasons why a fault may go undetected.
 #[must_use]
 pub fn reasons() -> [&'static Reason; 7] {
     [

@@ -7,7 +7,9 @@
 //! A model's operation is a normalised call *with its response*. For example, four kinds of API call on a register all
 //! become a [`register::RegisterOp`]: a precondition and an effect.
 //!
-//! Both the checks and the verifiers use these specifications. [`crate::model`] exports them.
+//! Both the checks and the independent verifiers of their counterexamples use these specifications. [`crate::model`] exports
+//! them. The *search* is the search for a linearization, and a *job* is an operation with the interval in which it takes
+//! effect.
 
 use std::hash::Hash;
 
@@ -53,7 +55,7 @@ pub trait Model {
     }
 }
 
-/// The states and operations that a search is about to pass to [`Model::step`].
+/// The pairs of a state and an operation that a search is about to pass to [`Model::step`].
 #[derive(Debug)]
 pub struct NextSteps<'a, S, O>(pub &'a [(&'a S, &'a O)]);
 

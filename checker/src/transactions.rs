@@ -72,19 +72,21 @@ pub struct Isolation {
 }
 
 impl Isolation {
-    /// The check of transactions on these objects against a level.
+    /// The check that transactions on `objects`, which are lists or registers, satisfy the isolation level `level`.
     #[must_use]
     pub fn new(objects: Objects, level: &'static Level) -> Self {
         Self { objects, level }
     }
 
-    /// The check for a model and an isolation level, by name. `None` if either is not a transactional one.
+    /// The check for the model named `model`, such as `list-append`, and the isolation level named `promise`. `None` if the
+    /// model is not transactional or the level is unknown.
     #[must_use]
     pub fn of(model: &str, promise: &str) -> Option<Self> {
         Some(Self::new(Objects::of_model(model)?, find(promise)?))
     }
 
-    /// Validates that a history consists of transactions on these objects.
+    /// Validates that a history consists of well-formed transactions on `objects`, which are lists or registers. Isolation is
+    /// not checked.
     ///
     /// # Errors
     ///

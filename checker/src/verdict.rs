@@ -129,14 +129,15 @@ pub trait Check: Send + Sync {
     /// Checks a history. Pure: the same events and budget give the same result, byte for byte.
     fn judge(&self, history: &History<'_>, budget: &Budget) -> CheckResult;
 
-    /// The result as data, without explanations. Growler's own checks implement this, and derive `judge` from it.
+    /// Checks a history like `judge`, but returns the result as data, without explanations. Growler's own checks implement
+    /// this, and derive `judge` from it. The default converts the result of `judge`.
     #[doc(hidden)]
     fn examine(&self, history: &History<'_>, budget: &Budget) -> Report {
         self.judge(history, budget).into()
     }
 
-    /// Like `examine`, but also passes findings to the `Interim` as they are made, for a caller that may stop waiting.
-    /// A check that keeps working after its first violation implements this.
+    /// Like `examine`, but also passes findings to the `Interim` as they are made, for a caller that may stop waiting. A check
+    /// that keeps working after its first violation implements this. The default only calls `examine`.
     #[doc(hidden)]
     fn examine_with(
         &self,
@@ -156,8 +157,9 @@ pub trait Check: Send + Sync {
         }
     }
 
-    /// The fraction of single faults that this check detects when they are injected into copies of a valid history. Pure,
-    /// like [`Check::check`]. `None` if the check defines no faults, or the history does not fit its model.
+    /// Measures this check's sensitivity: for each kind of mutation (a simulated defect, such as a lost write), how many it
+    /// detects when each is injected into its own copy of a valid history. Pure, like [`Check::check`]. `None` if the check
+    /// defines no mutations, as by default, or the history does not fit its model.
     fn sensitivity(&self, history: &History<'_>, plan: &SensitivityPlan<'_>) -> Option<Sensitivity> {
         let _ = (history, plan);
         None

@@ -71,7 +71,7 @@ impl<'o, 'h> Report<'o, 'h> {
         Op::from(&self.operations[place])
     }
 
-    /// Makes the check undecided, because a read that should return a list returned `found`.
+    /// Marks the check as undecided, because `operation`, a read that should return a list, returned `found`.
     pub(super) fn no_list(&mut self, operation: &Operation<'_>, found: &Value) {
         let index = operation.index;
         let f = operation.f();
@@ -79,7 +79,9 @@ impl<'o, 'h> Report<'o, 'h> {
             .undecided(format!("event {index}: a `{f}` here must return a list of elements, not {found}"));
     }
 
-    /// Reports a value that only a `failed` write wrote, or a `later` one, or none.
+    /// Reports an observed value that no write explains: as an aborted read if `failed` is a failed write of it, else as a
+    /// future read if `later` is a write of it invoked after the response, else as a phantom. A value that only a successful
+    /// condition required is reported as `CONDITION_ACCEPTED`, unless a failed write may have made the condition true.
     pub(super) fn unwritten(&mut self, shown: Shown<'h>, failed: Option<OpId>, later: Option<OpId>) {
         let (place, operation) = (shown.place.index(), &self.operations[shown.place.index()]);
         let role = match (shown.facet, self.kind) {
@@ -129,8 +131,9 @@ impl<'o, 'h> Report<'o, 'h> {
         self.add(Cause { exclusions: vec![Exclusion::Whole(place)], hides_rest: place != first, ..cause });
     }
 
-    /// Reports that the read at position `place` returned a string that needs these `writes`, which all failed or all came too
-    /// late. The last one is the culprit.
+    /// Reports that the read at position `place` returned a string that needs the writes at the positions `writes`: an aborted
+    /// read if they failed, a future read if they were invoked after the response. The last one is the culprit. Does nothing if
+    /// there are none.
     pub(super) fn string_of(&mut self, place: usize, writes: Vec<usize>) {
         let Some(&last) = writes.last() else { return };
         let has_failed = self.operations[last].outcome() == Outcome::Fail;
@@ -148,7 +151,8 @@ impl<'o, 'h> Report<'o, 'h> {
         });
     }
 
-    /// Reports a value that was returned with the wrong version.
+    /// Reports that the read `claim` returned its value with a version that belongs to no write of that value or, if `against`
+    /// is set, with a version that contradicts that earlier response.
     pub(super) fn wrong_version(&mut self, WrongVersion { claim, against }: WrongVersion<'h>) {
         let versioned = |place: OpId| {
             let read = &self.operations[place.index()];

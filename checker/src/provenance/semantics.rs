@@ -73,8 +73,8 @@ pub(super) fn brought<'h>(kind: ObjectKind, operation: &Operation<'h>, mut each:
     }
 }
 
-/// Visits the values that a response observes, except those in [`listed`]. Absence is reported only for register reads,
-/// where it may carry a version.
+/// Visits the values that a response observes, except the elements of a list that a read returned (see [`listed`]). An
+/// indeterminate operation observes nothing. Null (absence) is visited only for register reads, where it may carry a version.
 pub(super) fn shown<'h>(
     kind: ObjectKind,
     operation: &Operation<'h>,
@@ -114,7 +114,8 @@ pub(super) fn shown<'h>(
     }
 }
 
-/// The list that a read returned; null is an empty list. The error holds a result that should be a list and is not.
+/// The elements that a successful read of a set, cart or queue returned; null is an empty list. `None` for any other operation.
+/// The error holds a result that should be a list and is not.
 pub(super) fn listed<'h>(
     kind: ObjectKind,
     operation: &Operation<'h>,

@@ -73,7 +73,7 @@ impl<'h> Sources<'h> {
         self.others.entry(item).or_insert(place);
     }
 
-    /// The first write of a value that did not definitely fail.
+    /// The position of the first operation that writes `item` and did not definitely fail.
     pub(super) fn of(&self, item: Item<'h>) -> Option<OpId> {
         if let Item::Number(object, number) = item
             && let Some(first) = usize::try_from(number).ok().and_then(|slot| self.numbers.get(slot))
@@ -87,7 +87,7 @@ impl<'h> Sources<'h> {
         self.others.get(&item).copied()
     }
 
-    /// The first write of a value that definitely failed.
+    /// The position of the first operation that writes `item` and definitely failed.
     pub(super) fn failed(&self, item: Item<'h>) -> Option<OpId> {
         self.failed.get(&item).copied()
     }

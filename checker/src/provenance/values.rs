@@ -30,7 +30,8 @@ enum Claim<'h> {
 /// Responses and keys are loaded in batches of this size, so that the CPU can overlap the cache misses.
 const BLOCK: usize = 64;
 
-/// Checks every observed value.
+/// Checks every value that the operations of `report` observed, and the versions that register reads returned. Adds the
+/// anomalies to `report`.
 pub(super) fn judge(kind: ObjectKind, report: &mut Report<'_, '_>) {
     let operations = report.operations;
     let mut notes = Notes::new(kind, operations.len());
@@ -117,7 +118,8 @@ impl<'h> Notes<'h> {
         }
     }
 
-    /// Checks one observed value, and returns whether a write explains it.
+    /// Checks one observed value, and returns whether a write or, for a register, the initial absence explains it. An
+    /// unexplained value is added to `report`; an explained register read is passed on to the check of versions.
     fn look(&mut self, report: &mut Report<'_, 'h>, item: Item<'h>, shown: Shown<'h>) -> bool {
         let operations = report.operations;
         let end = || answered(&operations[shown.place.index()]);
@@ -143,7 +145,9 @@ impl<'h> Notes<'h> {
         is_explained
     }
 
-    /// Checks the elements of a list, skipping the prefix that it shares with the last explained list.
+    /// Checks the `elements` that the read at position `place` returned, and adds the unexplained ones to `report`. Skips the
+    /// prefix shared with `last`, the object's last fully explained list, unless that was returned later. If all are explained,
+    /// they become `last`.
     fn look_at_all(
         &mut self,
         report: &mut Report<'_, 'h>,

@@ -92,7 +92,7 @@ impl<'h> ReportedVersion<'h> {
         }
     }
 
-    /// The mark, if it is a single one.
+    /// The mark, if the response carries exactly one.
     fn mark(&self) -> Option<VersionId<'_>> {
         self.name().filter(|mark| !matches!(mark, VersionId::Dot(text) if !is_dot(text)))
     }
@@ -109,7 +109,7 @@ impl<'h> ReportedVersion<'h> {
     }
 }
 
-/// Whether a text is the name of one version: `n1/3:5`.
+/// Whether `text` is a single dot: an actor and a counter, such as `n1/3:5`.
 fn is_dot(text: &str) -> bool {
     let parts = text.rsplit_once(':');
     parts.is_some_and(|(actor, counter)| !actor.contains('|') && counter.parse::<u64>().is_ok())
@@ -175,7 +175,8 @@ impl<'h> Versions<'h> {
         }
     }
 
-    /// Checks the queued reads. Takes linear time, apart from sorting them.
+    /// Checks the queued reads, and returns those with a wrong version, in the order of their responses. Takes linear time,
+    /// apart from sorting them.
     pub(super) fn judge(self, operations: &[Operation<'h>]) -> Vec<WrongVersion<'h>> {
         let Self { reported, writes, mut claims } = self;
         if claims.is_empty() {
@@ -279,13 +280,15 @@ impl<'h> Known<'h> {
         }
     }
 
-    /// Whether an acknowledged write is known to have made this version.
+    /// Whether an acknowledged write is known to have created the version `mark`, and no other version of `object` can have
+    /// that mark.
     fn is_owned(&self, object: ObjectId, mark: VersionId<'h>) -> bool {
         let owner = self.owner(object, mark);
         self.is_unique(object, mark) && (owner.value || owner.delete)
     }
 
-    /// Whether a value, or absence, is consistent with these marks.
+    /// Whether the value, or absence, that `claim` returned at the moment `end` fits `marks`, by the rules in the module
+    /// header.
     fn fits(&self, claim: &VersionedRead<'h>, marks: &[VersionId<'h>], end: Moment) -> bool {
         let &VersionedRead { item, .. } = claim;
         let object = item.object();
@@ -317,7 +320,8 @@ struct Seen<'h> {
 }
 
 impl<'h> Seen<'h> {
-    /// The earlier response that this one contradicts. If there is none, its binding is recorded.
+    /// The position of an earlier response that binds this read's mark to another value, or its value to another mark. If there
+    /// is none, the read's own binding is recorded.
     fn contradicts(
         &mut self,
         known: &Known<'h>,

@@ -1,7 +1,7 @@
 //! Measures the sensitivity at the end of a run separately, because a run can *go blind*: it stops detecting faults.
 //!
 //! *Sensitivity* is the fraction of simulated defects (*faults*, or *mutations*), injected into copies of a valid history, that a
-//! check detects. A *site* is a place in the history where a fault can be injected, and a *tally* counts the faults of one kind
+//! check detects. A *site* is a point in the history where a fault can be injected, and a *tally* counts the faults of one kind
 //! that were tried and detected.
 //!
 //! An indeterminate operation may explain a wrong response at any later time. With enough of them nothing is detected any
@@ -15,21 +15,22 @@ use super::{AT_END, LEAST, Sensitivity, Tally, is_judged};
 /// The end of a run is the last `1 / ONE_IN` of the sampled sites.
 const ONE_IN: usize = 10;
 
-/// How many of a kind's last sampled sites make up the end of the run. `None` if the kind gets no such tally, because
-/// it has too few sites or does not count towards the run's sensitivity.
+/// How many of a kind's `sampled` sites make up the end of the run: the last tenth, but at least `LEAST`. `None` if that is
+/// more than half of them, or if the kind does not count towards the run's sensitivity.
 pub(super) fn sites_at_end(kind: &str, sampled: usize) -> Option<usize> {
     let count = (sampled / ONE_IN).max(usize::try_from(LEAST).ok()?);
     (is_judged(kind) && sampled >= 2 * count).then_some(count)
 }
 
-/// The kind of mutation that a tally is about, whether of the whole run or of its end.
+/// The name of a tally without its `-at-end` suffix, if it has one: the kind of fault that it counts.
 #[must_use]
 pub fn without_end(kind: &str) -> &str {
     kind.strip_suffix(AT_END).unwrap_or(kind)
 }
 
-/// Adjusts the `-at-end` tallies of one of several parts of a run. Earlier parts lose theirs. In the last part, a kind
-/// without one gets a copy of its whole tally, if enough faults were tried.
+/// Adjusts the `-at-end` tallies of `part`, one of several consecutive parts of a run. Unless it is the last part, they are
+/// removed. In the last part, a kind without one gets a copy of its whole tally, if the kind counts towards the run's
+/// sensitivity and at least `LEAST` faults were tried.
 pub(crate) fn place_in_run(part: &mut Sensitivity, is_last: bool) {
     if !is_last {
         part.kinds.retain(|kind, _| !kind.ends_with(AT_END));
@@ -43,8 +44,8 @@ pub(crate) fn place_in_run(part: &mut Sensitivity, is_last: bool) {
     }
 }
 
-/// Removes the `-at-end` tallies, except for the kinds to which the run has gone blind. `floor` is the required
-/// sensitivity.
+/// Removes the `-at-end` tallies, except for the kinds to which the run has gone blind in every check. `floor` is the required
+/// sensitivity, from 0 to 1.
 pub fn keep_blind_ends(by_check: &mut BTreeMap<String, Sensitivity>, floor: f64) {
     let kinds = by_check.values().flat_map(|sensitivity| sensitivity.kinds.keys());
     let sharp: Vec<String> =

@@ -25,13 +25,13 @@ impl Rng {
         z ^ (z >> 31)
     }
 
-    /// A number below `limit`, which must not be 0. The bias is less than limit / 2^64.
+    /// A random number below `limit`, which must not be 0. The bias is less than limit / 2^64.
     pub(crate) fn below(&mut self, limit: u64) -> u64 {
         assert!(limit > 0, "there is no number below 0");
         ((u128::from(self.roll()) * u128::from(limit)) >> 64) as u64
     }
 
-    /// An index into a list of this length, which must not be 0.
+    /// A random index into a list of this length, which must not be 0.
     #[expect(clippy::cast_possible_truncation, reason = "what is below a usize is one")]
     pub(crate) fn place(&mut self, length: usize) -> usize {
         self.below(length as u64) as usize

@@ -1,7 +1,7 @@
 //! Tries faults in an order that allows stopping at any time.
 //!
 //! This measures *sensitivity*: the fraction of simulated defects (*faults*), injected into copies of a valid history, that a
-//! check detects. A *site* is a place in the history where a fault can be injected, and a *tally* counts the faults of one kind
+//! check detects. A *site* is a point in the history where a fault can be injected, and a *tally* counts the faults of one kind
 //! that were tried and detected.
 //!
 //! Each fault costs a recheck of one key or of the whole history, which takes an unpredictable time, so the caller may stop
@@ -26,12 +26,13 @@ pub(crate) struct Sampled<T> {
 }
 
 impl<'p, T> Sampled<&'p T> {
-    /// Samples evenly from `places`, the sites at which the fault `name` could be injected. The plan says how many to take.
+    /// Samples up to `plan.injections` of `places`, the sites at which the fault `name` could be injected: a random one from
+    /// each of that many near-equal ranges.
     pub(crate) fn of(name: &str, places: &'p [T], plan: &SensitivityPlan<'_>) -> Self {
         Self::of_stream(0, name, places, plan)
     }
 
-    /// Like [`Sampled::of`], with this random stream.
+    /// Like [`Sampled::of`], but draws from the random stream numbered `stream`, so that samples with one seed are independent.
     pub(crate) fn of_stream(stream: u64, name: &str, places: &'p [T], plan: &SensitivityPlan<'_>) -> Self {
         let (mut rng, count) = (Rng::new(plan.seed, stream), places.len() as u64);
         let picks = rng.one_of_each_stratum(count, plan.injections);
@@ -49,7 +50,9 @@ struct Series {
     sites: Vec<usize>,
 }
 
-/// Tries the sampled faults until the plan says to stop. Kinds without a site get no tally.
+/// Tries the sampled faults in parallel until the plan says to stop, and returns the tallies by name, including those for the
+/// end of the run (`-at-end`). `outcome` injects a fault at one site, and returns `Ok` if it was detected, or else why not.
+/// Kinds without a site get no tally.
 pub(crate) fn tallies<T: Send + Sync>(
     kinds: Vec<Sampled<T>>,
     plan: &SensitivityPlan<'_>,
@@ -83,8 +86,8 @@ fn series_of(kind: usize, name: &str, places: u64, sampled: usize, seed: u64) ->
     std::iter::once(Series { name: name.to_owned(), places, kind, sites }).chain(end).collect()
 }
 
-/// Tries one site of each series in turn, and tallies the outcomes. `outcome` takes a kind and a site. It is `dyn`, so
-/// that this function is compiled only once.
+/// Tries one site of each series in turn, until the plan says to stop, and returns the tallies by name. `outcome` takes the
+/// indexes of a kind and of a sampled site. It is `dyn`, so that this function is compiled only once.
 fn take_turns(
     series: Vec<Series>,
     plan: &SensitivityPlan<'_>,

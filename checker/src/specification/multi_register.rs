@@ -6,9 +6,9 @@ use super::register::{ABSENT, Symbol};
 /// One step of a transaction.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum TxnStep {
-    /// The register (by number) held this value.
+    /// A read of the register with the first number, which returned the second.
     Read(Symbol, Symbol),
-    /// The register holds this value from then on.
+    /// A write to the register with the first number, which stores the second.
     Write(Symbol, Symbol),
 }
 

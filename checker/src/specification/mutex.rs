@@ -69,11 +69,11 @@ impl Model for Mutex {
     }
 }
 
-/// A lock whose rejected acquires are observations too.
+/// The model of a lock in which a rejected acquire is an observation too: it is valid only while the lock is held.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct TryLock;
 
-/// A call on a [`TryLock`].
+/// A call on a [`TryLock`] with its response: an acquire or release that was applied, or an acquire that was rejected.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(crate) enum Attempt {
     Applied(MutexOp),

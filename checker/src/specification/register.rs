@@ -18,7 +18,7 @@ use super::Model;
 /// An interned value of one object.
 pub type Symbol = u32;
 
-/// The symbol of a new value, given the number of values interned before it.
+/// The symbol of a new value, given the number of values interned before it. It equals that number.
 pub(crate) fn symbol(others: usize) -> Symbol {
     crate::collections::ids::number(others).get() - 1
 }
@@ -49,7 +49,8 @@ pub struct RegisterOp {
 }
 
 impl RegisterOp {
-    /// The same operation with other symbols. The precondition is renamed first.
+    /// The same operation with each symbol mapped through `name`, which is called for the precondition first, then for the
+    /// effect.
     pub(crate) fn renamed(self, mut name: impl FnMut(Symbol) -> Symbol) -> Self {
         let need = match self.need {
             Need::Is(value) => Need::Is(name(value)),

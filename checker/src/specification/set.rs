@@ -10,7 +10,7 @@ use super::register::Symbol;
 pub struct Elements(Vec<u64>);
 
 impl Elements {
-    /// Whether the element is there.
+    /// Whether the set contains `element`.
     #[must_use]
     pub fn has(&self, element: Symbol) -> bool {
         self.0.get(element as usize / 64).is_some_and(|word| word >> (element % 64) & 1 == 1)
@@ -27,7 +27,7 @@ impl Elements {
         new
     }
 
-    /// Takes the element out.
+    /// Removes `element`, if the set contains it.
     pub fn remove(&mut self, element: Symbol) {
         if self.has(element) {
             self.0[element as usize / 64] &= !(1 << (element % 64));
@@ -55,7 +55,7 @@ impl Elements {
         })
     }
 
-    /// The elements.
+    /// The elements, in ascending order.
     pub fn iter(&self) -> impl Iterator<Item = Symbol> {
         let words = self.0.iter().zip((0..).step_by(64));
         words.flat_map(|(&word, first)| {

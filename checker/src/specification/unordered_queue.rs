@@ -19,7 +19,7 @@ pub enum UnorderedQueueOp {
         /// Whether it finally found the queue empty.
         emptied: bool,
     },
-    /// It removed elements, if there were any. The result is unknown.
+    /// It removed at least one element, and which is unknown. It is not valid on an empty queue.
     TakeAny {
         /// Whether it may have taken several elements.
         several: bool,

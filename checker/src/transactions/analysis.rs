@@ -22,10 +22,10 @@ use super::{inference, serial_order};
 use crate::history::Outcome;
 use crate::verdict::Budget;
 
-/// Bounds the version-order searches after a violation: the most rounds, and the steps per transaction for each.
+/// Bounds the version-order searches after a violation: the most rounds, and the budget steps per transaction for each.
 const ROUNDS: (u64, u64) = (12, 2_000);
 
-/// The cycles of one kind among some transactions.
+/// One violation: the dependency cycles of one class, such as G-single, among some transactions.
 #[derive(Debug)]
 pub(crate) struct Cycles {
     pub(crate) name: &'static str,
@@ -47,7 +47,7 @@ impl Cycles {
     }
 }
 
-/// The transaction and the key of each of a cycle's culprits.
+/// The transaction and key of each culprit of a cycle: the reader that missed a write, or else the target of the edge.
 pub(crate) fn blame(steps: &[Step]) -> impl Iterator<Item = (u32, u32)> {
     culprits(steps).map(|step| {
         let is_miss = matches!(step.label.relation(), Relation::Anti | Relation::Update);
@@ -58,7 +58,7 @@ pub(crate) fn blame(steps: &[Step]) -> impl Iterator<Item = (u32, u32)> {
 /// A callback that receives the anomalies and cycles found so far, before each search that may take long.
 pub(crate) type Observer<'c> = Option<&'c dyn Fn(&Versions, &[DirectAnomaly], &[Cycles])>;
 
-/// The violations of one level.
+/// The result for one level: version orders, the anomalies and cycles that violate it, why anything is undecided, and stats.
 pub(crate) struct Analysis {
     pub(crate) versions: Versions,
     pub(crate) anomalies: Vec<DirectAnomaly>,
@@ -208,7 +208,7 @@ impl Analyzer<'_> {
         strengths
     }
 
-    /// Decides the levels that depend on more of the version order than reads show.
+    /// Decides the levels that depend on the order of blind writes. `cycles` has the strengths of the cycles already found.
     fn blind_writes(
         &mut self,
         registers: &Registers,
@@ -232,7 +232,7 @@ impl Analyzer<'_> {
         }
     }
 
-    /// Decides the `is_open` levels that the known `cycles` do not refute. After a violation, searches for further ones.
+    /// Searches the version orders of `members` for violations of the `is_open` levels that the known `cycles` do not violate.
     fn infer(
         &mut self,
         members: impl Iterator<Item = u32>,
@@ -273,7 +273,7 @@ impl Analyzer<'_> {
         }
     }
 
-    /// Repeats the inference without the culprits found so far, until it finds no violation or runs out of rounds.
+    /// Repeats the version-order search without the culprits so far, recording violations, until none is left or a limit is hit.
     fn infer_rest(&mut self, members: &[u32], is_open: &dyn Fn(Strength) -> bool, budget: &Budget) {
         let wanted = self.level.strength();
         let mut found = Vec::new();
@@ -299,7 +299,7 @@ impl Analyzer<'_> {
         self.may_hide = !found.iter().all(is_mildest);
     }
 
-    /// Collects the refutations that violate the level, and excludes their culprits. Returns their strengths.
+    /// Records the violations in `refutations` that the level forbids, and excludes their culprits. Returns their strengths.
     fn collect(&mut self, mut refutations: Vec<Refutation>) -> Vec<Strength> {
         refutations.retain(|found| self.level.strength().includes(found.strength));
         let strengths = refutations.iter().map(|found| found.strength).collect();

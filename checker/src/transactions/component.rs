@@ -22,7 +22,7 @@ use super::versions::Versions;
 /// The most read-write pairs that are examined to determine visibility.
 const PAIRS: usize = 20_000_000;
 
-/// The cycles of one kind. Their steps identify transactions by index among the operations.
+/// The cycles of one kind that were found in a component. Their steps identify transactions by index among the operations.
 #[derive(Debug, Clone)]
 pub(crate) struct Kind {
     /// The weakest level that they violate.
@@ -107,7 +107,8 @@ impl<'c> Component<'c> {
         searched
     }
 
-    /// Searches for a cycle of one kind, or with `finds_all` for all of them. `Ok(None)` if none is found.
+    /// Searches `graph`, without the `excluded` reads and writes, for a cycle of the kind `strength`, or with `finds_all` for
+    /// all of them. `Ok(None)` if none is found, and `Exhausted` if `steps` ran out before the first.
     fn look(
         &self,
         strength: Strength,
@@ -172,14 +173,17 @@ impl<'c> Component<'c> {
         graph
     }
 
-    /// The graph of the data dependencies and the requested order.
+    /// The graph of the members' data dependencies plus the edges of the order `within`, such as real time. Nodes are indexes
+    /// into `members`, followed by joints.
     pub(crate) fn graph(&self, within: Within) -> Graph {
         let mut edges = Edges { all: self.data.all.clone(), nodes: self.data.nodes };
         order(self.parsed, &self.members, within, &mut edges);
         Graph::new(&edges)
     }
 
-    /// The visibility graph: which transactions saw each write, and which definitely missed it.
+    /// The visibility graph of the members: a read dependency from each writer to the readers that saw its write, an
+    /// anti-dependency from each reader to the writers that it definitely missed, and the edges of the order `within`.
+    /// `Exhausted` if there are more than `PAIRS` read-write pairs.
     fn visibility_graph(&self, within: Within) -> Result<Graph, Exhausted> {
         let mut edges = Edges::new(self.members.len() as u32);
         let mut writes: BTreeMap<u32, Vec<(u32, u32)>> = BTreeMap::new();

@@ -25,15 +25,15 @@ use super::phenomena::{LEVELS, Level, Within};
 pub(crate) const ALLOWED: &str = "allowed";
 pub(super) const REFUTED: &str = "refuted";
 pub(super) const UNDECIDED: &str = "undecided";
-/// The stat that says which levels no response could have violated.
+/// The name of the stat that lists the levels which no response could have violated, with the reasons.
 pub(super) const UNTESTED: &str = "could_not_be_refuted";
-/// The entry of that stat which implies all others.
+/// The entry of the stat `UNTESTED` which says that no level was tested. It implies all other entries.
 pub(super) const NOTHING_TESTED: &str = "anything: no transaction read";
 
 type Stats = BTreeMap<String, Value>;
 
 impl Level {
-    /// Whether a history satisfies it if each group of keys does.
+    /// Whether a history satisfies this level if each group of keys does: true unless the level's order is session order.
     pub(crate) fn composes(&self) -> bool {
         match self.within {
             Within::Nothing | Within::Items | Within::RealTime => true,
@@ -42,8 +42,9 @@ impl Level {
     }
 }
 
-/// Merges the per-level results in `more`, which are for other groups of keys, into `stats`, and removes them from
-/// `more`.
+/// Merges the lists of allowed, violated, undecided and untested levels in `more`, which are for other groups of keys, into
+/// `stats`, and removes them from `more`. A level is violated if it is in either. It is allowed if it holds in both, and so
+/// does a level at least as strong that composes. Otherwise it is undecided.
 pub(crate) fn add_levels(stats: &mut Stats, more: &mut Stats) {
     let ours = Levels::take(stats);
     let theirs = Levels::take(more);
@@ -80,7 +81,7 @@ fn untested_in_both(ours: &[Value], theirs: &[Value]) -> Vec<Value> {
     }
 }
 
-/// The stats about levels.
+/// The stats that list isolation levels by result: those that hold, are violated, are undecided, or were not tested.
 #[derive(Default)]
 struct Levels {
     allowed: Vec<Value>,

@@ -39,7 +39,8 @@ use crate::verdict::collector::{Findings, KEPT};
 use crate::verdict::interim::Interim;
 use crate::verdict::{Budget, Report};
 
-/// Checks a complete history.
+/// Checks a complete history against `level`, and reports one finding for each cause. The first violation is also passed to
+/// `interim`, the provisional result, as soon as it is known.
 pub(crate) fn examine(
     level: &'static Level,
     mut parsed: ParsedHistory<'_>,
@@ -85,7 +86,8 @@ pub(crate) fn examine(
     reporter.report(&analysis)
 }
 
-/// Records the first violation of the level, before it is attributed to a cause.
+/// Records a violation of the level in `interim`, the provisional result, before it is attributed to a cause: the first direct
+/// anomaly that the level forbids, or else the first cycle. Does nothing if there is neither.
 fn record_refutation(
     level: &Level,
     prover: Prover<'_>,
@@ -101,8 +103,9 @@ fn record_refutation(
     }
 }
 
-/// The key of a register from which an aborted or phantom value was read after a later write had completed. Such values
-/// have no position in the version order, so no cycle shows that the read missed that write.
+/// The lowest key of a register from which an aborted or phantom value was read after a later write had completed. Such values
+/// have no position in the version order, so no cycle shows that the read missed that write. `None` for lists, and for levels
+/// that respect neither real time nor session order.
 fn overwritten_yet_read(
     level: &Level,
     parsed: &ParsedHistory<'_>,
@@ -135,7 +138,8 @@ fn overwritten_yet_read(
     spans.into_iter().filter(|&((key, _), span)| is_overwritten(key, span)).map(|((key, _), _)| key).min()
 }
 
-/// Checks part of a history that is still running. Losses are not diagnosed, because a missing write may yet reappear.
+/// Checks part of a history that is still running, and returns the report and the inferred version orders. Lost writes are not
+/// diagnosed, because a missing write may yet reappear.
 pub(crate) fn examine_so_far(
     level: &'static Level,
     parsed: &ParsedHistory<'_>,
@@ -159,14 +163,15 @@ struct Reporter {
 }
 
 impl Reporter {
-    /// Takes the report's stats from `analysis`, which must cover the whole history.
+    /// A reporter without findings, which has the stats of `analysis`. The analysis must cover the whole history.
     fn new(analysis: &Analysis) -> Self {
         let mut findings = Findings::new();
         analysis.stats.iter().for_each(|(name, value)| findings.stat(name, value.clone()));
         Self { findings, reported: FxHashSet::default(), traces: Traces::default(), diagnoses: KEPT }
     }
 
-    /// Reports the first direct anomaly of each new cause.
+    /// Adds a finding for the first of `anomalies` with each cause that is not yet reported. Its count is the number of wrong
+    /// responses with that cause.
     fn anomalies(&mut self, prover: Prover<'_>, anomalies: &[DirectAnomaly]) {
         let parsed = prover.parsed;
         let causes: Vec<Cause> = anomalies.iter().map(|direct| direct.cause(parsed)).collect();
@@ -235,7 +240,8 @@ impl Reporter {
         Some(std::iter::once(part(found.cases.clone(), rest)).chain(parts.into_values()).collect())
     }
 
-    /// Reports the anomalies that only the removed reads show.
+    /// Analyzes the prefixes (each key's history before its writes were lost), and reports the anomalies that only they show,
+    /// omitting cycles already in `reported`. Marks the check undecided if the prefixes could not be checked fully.
     fn prefixes(
         &mut self,
         level: &'static Level,

@@ -32,7 +32,7 @@ pub(crate) enum DirectAnomaly {
     Intermediate { read: u32, write: u32, next: u32 },
     /// A transaction read what it wrote only later.
     Future { read: u32, write: u32 },
-    /// Two reads of a list have different elements at a place.
+    /// Two reads of a list have different elements at the position `place`.
     Incompatible { read: u32, longest: u32, place: u32 },
     /// A transaction's appends appear out of order.
     Reordered { write: u32, read: u32 },
@@ -54,8 +54,9 @@ impl DirectAnomaly {
         }
     }
 
-    /// The phenomenon that is forbidden by the same levels as this anomaly. Every level requires that a transaction sees
-    /// its own writes, and only values that were written (Adya, §3.1.1).
+    /// The phenomenon that is forbidden by the same levels as this anomaly: G1c for aborted and intermediate reads, G-single
+    /// for lost updates, and otherwise G0. Every level requires that a transaction sees its own writes, and only values that
+    /// were written (Adya, §3.1.1).
     pub(crate) fn phenomenon(self) -> Phenomenon {
         match self {
             Self::Aborted { .. } | Self::Intermediate { .. } => Phenomenon::CircularInformation,
@@ -112,7 +113,7 @@ impl DirectAnomaly {
         (discriminant(&self), number, value, is_repeated_item)
     }
 
-    /// The writes whose loss would explain it.
+    /// The indexes of the writes whose loss would explain this anomaly. Empty if no loss could.
     pub(crate) fn victims(self, parsed: &ParsedHistory<'_>) -> Vec<u32> {
         match self {
             Self::Incompatible { read, longest, place } => {
@@ -173,14 +174,15 @@ pub(crate) fn wrong_responses(
     counts
 }
 
-/// The keys where a failed but applied transaction and another one wrote the same value. Reads of that value are ambiguous.
+/// The keys to which a failed transaction wrote a value that another write also wrote, if an aborted read in `odd` shows that
+/// the transaction was applied. Reads of that value are ambiguous. A key may repeat.
 pub(crate) fn written_again(parsed: &ParsedHistory<'_>, odd: &[DirectAnomaly]) -> impl Iterator<Item = u32> {
     let took_place = aborted(odd).map(|write| parsed.writes[write as usize].by);
     let again = |(write, at): &(&Write, u32)| parsed.writer(write.key, write.value) != Some(*at);
     took_place.flat_map(|by| parsed.writes_of(by)).filter(again).map(|(write, _)| write.key)
 }
 
-/// The writes of failed transactions that these direct anomalies show.
+/// The index of the failed write that each aborted read among `anomalies` returned.
 pub(crate) fn aborted(anomalies: &[DirectAnomaly]) -> impl Iterator<Item = u32> {
     anomalies.iter().filter_map(|direct| match *direct {
         DirectAnomaly::Aborted { write, .. } => Some(write),

@@ -6,7 +6,8 @@
 //!
 //! Nothing here recurses, because a session forms a chain that can be as long as the history.
 
-/// Why one transaction precedes another. The first three are Adya's dependencies ("Weak Consistency", 1999, §4.4.2).
+/// The kind of an edge: why its source transaction ("it") precedes its target ("the other"). The first three are Adya's
+/// dependencies ("Weak Consistency", 1999, §4.4.2).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 #[repr(u32)]
 pub(crate) enum Relation {
@@ -47,7 +48,7 @@ impl Relation {
     }
 }
 
-/// A relation, and the key that it is about.
+/// The label of an edge: its relation and the number of the key that it is about, packed into 32 bits.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Label(u32);
 
@@ -68,7 +69,7 @@ impl Label {
     }
 }
 
-/// `from` precedes `to`.
+/// An edge of the graph: the node `from` precedes the node `to`, for the reason in `label`.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Edge {
     pub(crate) from: u32,
@@ -88,7 +89,8 @@ impl Edges {
         Self::with_room(nodes, 0)
     }
 
-    /// Preallocates the edges, because growing the vector would temporarily double its memory.
+    /// An empty edge list for `nodes` nodes, with capacity for `edges` edges. Growing the vector would temporarily double its
+    /// memory.
     pub(crate) fn with_room(nodes: u32, edges: usize) -> Self {
         Self { all: Vec::with_capacity(edges), nodes }
     }
@@ -137,7 +139,8 @@ impl Graph {
         self.starts.len() - 1
     }
 
-    /// Disables the edges from a node that `is_cut` selects. Each becomes a loop that leads nowhere.
+    /// Disables the edges from `node` for whose target and label `is_cut` is true. Each becomes a self-loop labelled
+    /// `Relation::On`.
     pub(crate) fn cut(&mut self, node: u32, is_cut: impl Fn(u32, Label) -> bool) {
         let edges = self.starts[node as usize] as usize..self.starts[node as usize + 1] as usize;
         for edge in self.targets[edges].iter_mut().filter(|(to, label)| is_cut(*to, *label)) {
@@ -145,7 +148,7 @@ impl Graph {
         }
     }
 
-    /// The edges that begin at a node.
+    /// The target and the label of each edge that begins at `node`.
     pub(crate) fn from(&self, node: u32) -> &[(u32, Label)] {
         &self.targets[self.starts[node as usize] as usize..self.starts[node as usize + 1] as usize]
     }
@@ -158,8 +161,9 @@ struct Frame {
     is_root: bool,
 }
 
-/// The number of each node's strongly connected component. The numbers never decrease along an edge. `next` returns the
-/// neighbour at a cursor and advances the cursor, or returns `None` after the last edge.
+/// The number of each node's strongly connected component, in a graph of `nodes` nodes. The numbers never decrease along an
+/// edge. `next(node, cursor)` returns the node's neighbour at the cursor, which starts at 0, and advances the cursor, or
+/// returns `None` after the last edge.
 ///
 /// Tarjan's algorithm with one number per node (Pearce, "A Space-Efficient Algorithm for Finding Strongly Connected
 /// Components", 2016). Linear time.

@@ -45,10 +45,10 @@ const LADDER: [Strength; 10] = [
 /// The step limit for a level other than the requested one: an amount per transaction, and a minimum.
 const STEPS: (u64, u64) = (500, 1_000_000);
 
-/// Larger counterexamples are not minimized, which takes a search per transaction.
+/// The most transactions in a counterexample that is minimized. Minimizing takes a search per transaction.
 const MINIMIZED: usize = 200;
 
-/// Transactions that violate a level in every version order.
+/// A counterexample: cycles which show that some transactions violate the level `strength` in every version order.
 pub(crate) struct Refutation {
     pub(crate) strength: Strength,
     /// The most plausible case comes first.
@@ -66,7 +66,8 @@ pub(crate) struct Inferred {
 }
 
 /// Decides `wanted`, and with a small budget the related levels, for the committed transactions `members`. Returns the weakest
-/// levels that fail and those left undecided. Skips the levels for which `is_open` is false.
+/// levels that fail and those left undecided. Skips the levels for which `is_open` is false. The counterexamples that violate
+/// `wanted` are minimized.
 pub(crate) fn infer(
     (parsed, versions, excluded): (&ParsedHistory<'_>, &Versions, Excluded<'_>),
     members: &[u32],
@@ -110,12 +111,14 @@ pub(crate) fn infer(
     inferred
 }
 
-/// Whether a stronger level is worth trying first: `wanted` needs a search, and holds if that level does.
+/// Whether `strength` is worth trying before `wanted`: `wanted` is at least snapshot isolation and so needs a search,
+/// `strength` implies it, and the order of `strength` is not real time per item.
 fn is_shortcut(strength: Strength, wanted: Strength) -> bool {
     wanted.0 >= Phenomenon::Nonadjacent && strength.includes(wanted) && strength.1 != Within::Items
 }
 
-/// The budget of a search that the verdict does not depend on.
+/// The budget of a search that the verdict does not depend on: `budget`, with its steps capped by `STEPS` for `members`
+/// transactions.
 fn brief_budget(budget: &Budget, members: usize) -> Budget {
     Budget { steps: budget.steps.min(STEPS.1.max(STEPS.0 * members as u64)), ..*budget }
 }
@@ -141,7 +144,8 @@ fn anti_dependencies(case: &CycleCase) -> usize {
 }
 
 impl Refutation {
-    /// The phenomenon that every version order exhibits, or a worse one.
+    /// The class of cycle to name this violation after: the one that the level forbids, but G-single if that is worse and no
+    /// case has more than one anti-dependency.
     pub(crate) fn phenomenon(&self) -> Phenomenon {
         let is_single = self.cases.iter().all(|case| anti_dependencies(case) <= 1);
         if is_single { self.strength.0.min(Phenomenon::Single) } else { self.strength.0 }
@@ -158,7 +162,8 @@ impl Refutation {
         members
     }
 
-    /// Removes each transaction without which the level still fails.
+    /// Shrinks the counterexample by removing each transaction without which the level still fails, and sets `is_minimal`.
+    /// Gives up if there are more than `MINIMIZED` transactions, or once a search runs out of budget.
     fn minimize(
         &mut self,
         parsed: &ParsedHistory<'_>,

@@ -47,7 +47,7 @@ pub(crate) struct Write {
     /// The transaction, as an index into the operations.
     pub(crate) by: u32,
     pub(crate) key: u32,
-    /// The same transaction's previous write to the key.
+    /// The index of the same transaction's previous write to the key, or `NONE`.
     pub(crate) before: u32,
     /// The transaction's earlier read of the key, as an index into [`ParsedHistory::reads`]. For a register, this is the last read
     /// before its first write. For a list it is the longest, since no earlier read may contain this element.
@@ -143,7 +143,7 @@ impl<'h> ParsedHistory<'h> {
         Self::after(DroppedPrefix::default(), objects, operations)
     }
 
-    /// Parses the operations that follow the dropped ones.
+    /// Like `new`, for a history whose first transactions the online check has dropped. `past` summarizes those.
     pub(crate) fn after(
         past: DroppedPrefix,
         objects: Objects,
@@ -233,8 +233,8 @@ impl<'h> ParsedHistory<'h> {
         }
     }
 
-    /// An abbreviated read whose length far exceeds the number of appends. Memory is allocated for every position, so a
-    /// length that a server invented could exhaust it.
+    /// The first abbreviated read whose length exceeds twice the appends to its list by more than `SPARE`. Memory is allocated
+    /// for every position, so a length that a server invented could exhaust it.
     fn endless(&self) -> Option<&Read> {
         if self.partial.is_empty() {
             return None;
@@ -390,7 +390,7 @@ impl<'h> ParsedHistory<'h> {
         Some(())
     }
 
-    /// Whether a table is close to running out of numbers.
+    /// Whether the storage of lists or the table of interned values is close to overflowing its 32-bit indexes.
     fn is_full(&self) -> bool {
         self.shown.is_full() || self.atoms.is_full()
     }
@@ -405,7 +405,7 @@ impl<'h> ParsedHistory<'h> {
         &list[..list.len() - read.own as usize]
     }
 
-    /// The element at a position, counted from the start of the full list.
+    /// The element that `read` returned at position `place`, counted from 0 in the full list. It must not be an omitted one.
     pub(crate) fn element(&self, read: &Read, place: u32) -> Atom {
         self.elements(read)[(place - read.skipped) as usize]
     }
@@ -424,7 +424,7 @@ impl<'h> ParsedHistory<'h> {
         self.operation(transaction).outcome() == Outcome::Ok || self.held.contains(&transaction)
     }
 
-    /// The write of this value to this key.
+    /// The index of the write of `value` to `key`: of several, the first that did not fail, or else the last.
     pub(crate) fn writer(&self, key: u32, value: Atom) -> Option<u32> {
         self.writers.get(key, value)
     }
@@ -435,7 +435,7 @@ impl<'h> ParsedHistory<'h> {
         self.writes[start..].iter().zip(start as u32..).take_while(move |(write, _)| write.by == transaction)
     }
 
-    /// The same transaction's next write to the key.
+    /// The index of the same transaction's next write to the key of `write`; `None` if `write` is its last.
     pub(crate) fn next_write(&self, write: u32) -> Option<u32> {
         let Write { by, is_last, .. } = self.writes[write as usize];
         (!is_last).then(|| self.writes_of(by).find(|(next, _)| next.before == write))?.map(|(_, next)| next)
@@ -446,7 +446,7 @@ impl<'h> ParsedHistory<'h> {
         self.operation(transaction).call as u32
     }
 
-    /// The event at which a transaction was acknowledged.
+    /// The event at which a transaction was acknowledged; `None` if it failed or is indeterminate.
     pub(crate) fn acknowledged(&self, transaction: u32) -> Option<u32> {
         let operation = self.operation(transaction);
         operation.ret.filter(|_| operation.outcome() == Outcome::Ok).map(|end| end as u32)
@@ -481,7 +481,7 @@ impl<'h> ParsedHistory<'h> {
     }
 }
 
-/// The result of an acknowledged transaction, unless it is null.
+/// The result of an acknowledged transaction; `None` if it is null, or if the transaction was not acknowledged.
 fn answer<'h>(operation: &Operation<'h>) -> Option<&'h LazyValue> {
     let is_ok = operation.outcome() == Outcome::Ok;
     operation.completion.filter(|_| is_ok).map(|event| &event.value).filter(|value| !value.is_null())

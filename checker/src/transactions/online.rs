@@ -22,7 +22,7 @@ use super::{Isolation, Phenomenon, Within};
 use crate::history::{Event, History, Outcome, Process};
 use crate::verdict::{Budget, CheckResult};
 
-/// The number of events per generation, which take some tens of megabytes.
+/// The default number of events per generation. They take some tens of megabytes.
 pub const GENERATION: usize = 1 << 16;
 
 /// The number of latest versions kept for an item that is still being read.
@@ -43,7 +43,7 @@ pub struct Monitor {
 }
 
 impl Monitor {
-    /// A monitor for a new history, with `generation` events per generation ([`GENERATION`]).
+    /// A monitor that applies `check` to a new history, with `generation` events per generation (usually [`GENERATION`]).
     #[must_use]
     pub fn new(check: Isolation, generation: usize) -> Self {
         // If the level allows reading a later write, a value with no known writer may yet be written.
@@ -58,7 +58,7 @@ impl Monitor {
     }
 
     /// Takes the next event, and ignores those of the nemesis. When a generation is full, checks the retained events, drops the
-    /// old ones, and returns the result. No later event can undo its anomalies.
+    /// old ones, and returns the result; otherwise returns `None`. No later event can undo the result's anomalies.
     pub fn observe(&mut self, event: Event) -> Option<CheckResult> {
         if event.process == Process::Nemesis {
             return None;
@@ -67,7 +67,8 @@ impl Monitor {
         (self.events.len() - self.young >= self.generation).then(|| self.judge(true))
     }
 
-    /// Checks the retained events now, without dropping any.
+    /// Checks the retained events now, and returns the result. Drops none, unless they are not valid transactions: then the
+    /// result is undecided, and all are dropped.
     pub fn look(&mut self) -> CheckResult {
         self.judge(false)
     }
@@ -103,7 +104,9 @@ impl Monitor {
         answer
     }
 
-    /// For each held event, whether to retain it. Also returns the summary of all transactions dropped so far.
+    /// For each held event, whether to retain it: those of transactions that are pending or completed in the younger
+    /// generation, or that wrote or read the latest versions of a key that those read. Also returns the summary of all
+    /// transactions dropped so far.
     fn retained(&self, parsed: &ParsedHistory<'_>, versions: &Versions) -> (Vec<bool>, DroppedPrefix) {
         let is_young = |by: u32| parsed.operation(by).ret.is_none_or(|ret| ret >= self.young);
         let mut is_read = vec![false; parsed.keys.len()];

@@ -68,7 +68,7 @@ impl Within {
         other == Self::Nothing || self == other || self == Self::RealTime
     }
 
-    /// The relation that it adds.
+    /// The kind of dependency-graph edge that this order adds; `None` for `Nothing`.
     pub(crate) fn relation(self) -> Option<Relation> {
         match self {
             Self::Nothing => None,
@@ -91,7 +91,7 @@ pub struct Level {
 }
 
 impl Level {
-    /// Whether a phenomenon under an order violates this level.
+    /// Whether this level forbids a cycle of the class `phenomenon` that needs edges of the order `within`.
     pub(crate) fn is_refuted_by(&self, phenomenon: Phenomenon, within: Within) -> bool {
         self.strength().includes(Strength(phenomenon, within))
     }
@@ -117,7 +117,7 @@ impl Strength {
     /// The weakest level that forbids a lost update.
     pub(crate) const LOST_UPDATE: Self = Self(Phenomenon::Single, Within::Nothing);
 
-    /// The name of the mildest cycles that violate it.
+    /// The anomaly name of the mildest cycles that violate this level, such as `G-single-realtime`.
     pub(crate) fn name(self) -> &'static str {
         let names: [&str; 4] = match self.0 {
             Phenomenon::DirtyWrite => anomaly::G0,
@@ -160,7 +160,7 @@ pub const LEVELS: &[Level] = &[
     level("strict-serializable", Phenomenon::Any, Within::RealTime),
 ];
 
-/// The level of this name.
+/// The isolation level with this `--promise` name; `None` if there is none.
 #[must_use]
 pub fn find(name: &str) -> Option<&'static Level> {
     LEVELS.iter().find(|level| level.name == name)

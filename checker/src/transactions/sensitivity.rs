@@ -39,7 +39,8 @@ struct Fault<'h> {
     other: &'h Value,
 }
 
-/// Measures the sensitivity. `None` unless the history is valid.
+/// Measures the sensitivity of `check`: how many of a sample of the mutations of `history` it detects, by kind. Handles lists
+/// and registers. `None` unless the history passes the check.
 pub(crate) fn measure(
     check: &Isolation,
     history: &History<'_>,
@@ -122,7 +123,9 @@ fn steps<'h>(operation: &Operation<'h>) -> impl Iterator<Item = (&'h str, &'h Va
     })
 }
 
-/// Two lists of a read whose last elements have the same writer: one list, its last element, and the other list.
+/// The site of a fractured read in the transaction `read`: the last list that it read whose last element has a known writer,
+/// that element, and another list that it read whose last element has the same writer. `appended` maps a list and an element to
+/// that writer.
 fn torn<'h>(
     read: &Operation<'h>,
     appended: &FxHashMap<(&Value, &Value), usize>,
@@ -137,7 +140,8 @@ fn torn<'h>(
     Some((list, element, other))
 }
 
-/// The history of the affected lists, with the fault injected.
+/// The mutant for `fault`: the events of the transactions on the affected lists, reduced to their steps on those lists, with
+/// the fault injected. `of_list` has the indexes of the operations that access each list.
 fn copy(
     operations: &[Operation<'_>],
     of_list: &FxHashMap<&Value, Vec<usize>>,
@@ -180,7 +184,8 @@ fn keep(events: &mut [Event], wrong: u64, is_kept: impl Fn(&Value) -> bool) {
     }
 }
 
-/// Removes the fault's element from a list, duplicates it, or swaps it with its predecessor.
+/// Mutates `seen`, a list that a read returned, according to the fault's kind: duplicates the fault's element
+/// (`duplicate-element`), swaps it with its predecessor (`incompatible-order`), or else removes it.
 fn break_list(seen: &mut Value, fault: &Fault<'_>) {
     // An abbreviated list changes its length even if the element is among those omitted.
     if let Some(length) = seen.get(LENGTH).and_then(Value::as_u64) {

@@ -39,7 +39,8 @@ const MOST: usize = 10;
 /// The attempt to linearize, and the minimising of one proof, get at most the step budget divided by this.
 const PART: u64 = 4;
 
-/// Checks that all registers together are sequentially consistent. Its name in verdicts is `sequential`.
+/// Checks that all registers together are sequentially consistent. Its name in verdicts is `sequential`. The wrapped
+/// linearizability check parses the registers and is tried first.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Sequential(pub(crate) Linearizable);
 

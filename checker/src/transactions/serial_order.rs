@@ -39,7 +39,8 @@ struct Schedule<'s> {
     ready: BinaryHeap<Reverse<(u32, u32)>>,
 }
 
-/// Whether the search finds a serial order that respects the graph, whose first nodes are `members`.
+/// Whether the greedy search finds a serial order of `members` that respects the edges of `graph` and gives every read its
+/// result. The graph's first nodes are `members`; the others are auxiliary. False proves nothing.
 pub(crate) fn explained(parsed: &ParsedHistory<'_>, graph: &Graph, members: &[u32]) -> bool {
     let mut before = vec![0_u32; graph.nodes()];
     for node in 0..graph.nodes() as u32 {
@@ -113,7 +114,7 @@ impl<'s> Schedule<'s> {
         Self { parsed, members, registers, readers, deadlines, ready: BinaryHeap::new() }
     }
 
-    /// Queues a transaction whose predecessors have all run.
+    /// Queues a transaction whose predecessors have all run, by its deadline.
     fn offer(&mut self, node: u32) {
         self.ready.push(Reverse((self.deadlines[node as usize], node)));
     }

@@ -42,7 +42,7 @@ pub(crate) struct CycleCase {
 }
 
 impl CycleCase {
-    /// A cycle that exists in every order.
+    /// The case for a cycle that exists in every version order, and so assumes nothing.
     pub(crate) fn of(steps: Vec<Step>) -> Self {
         Self { assumptions: Vec::new(), steps }
     }
@@ -112,7 +112,8 @@ impl<'s> Subhistory<'s> {
         history
     }
 
-    /// The version that a read returned. None if the read is left out.
+    /// The index in `versions` of the version that a read returned, or `Some(NONE)` for the initial state. For a list, that is
+    /// the last member's append that it includes. `None` if the read is left out.
     fn observed(&self, known: &Versions, read: &Read) -> Option<u32> {
         match known {
             Versions::Lists(_) => {
@@ -135,18 +136,19 @@ impl<'s> Subhistory<'s> {
         }
     }
 
-    /// The writer of a version, or [`NONE`] for the initial state.
+    /// The writer of a version, as an index into `members`, or [`NONE`] for the initial state.
     pub(crate) fn writer(&self, version: u32) -> u32 {
         self.versions.get(version as usize).map_or(NONE, |version| version.writer)
     }
 
-    /// When each member completed, or [`NONE`] if it is indeterminate.
+    /// For each member, the position of its completion in the history, or [`NONE`] if it is indeterminate.
     pub(crate) fn completions(&self) -> Vec<u32> {
         self.spans.iter().map(|span| span.end.unwrap_or(NONE)).collect()
     }
 
-    /// Converts a cycle of edges to a case, given pairs of an earlier and a later version. Node `n` and node
-    /// `n + members.len()` both belong to member `n`.
+    /// Converts a cycle of edges to a case that assumes `order`, pairs of an earlier and a later version. Edges that only
+    /// forward (`Relation::On`) are merged into the edge before them. Node `n` and node `n + members.len()` both belong to
+    /// member `n`.
     pub(crate) fn case(&self, cycle: &[Edge], order: impl IntoIterator<Item = (u32, u32)>) -> CycleCase {
         let edges = cycle.iter().filter(|edge| edge.label.relation() != Relation::On);
         let source = |edge: &Edge| self.members[edge.from as usize % self.members.len()];

@@ -21,7 +21,8 @@ pub(crate) enum Versions {
 }
 
 impl Versions {
-    /// Infers the version order, and adds the anomalies that contradict it to `odd`.
+    /// Infers the version order of every key. Adds to `odd` the anomalies that need no cycle, including reads that miss their
+    /// own transaction's writes.
     pub(crate) fn new(parsed: &ParsedHistory<'_>, odd: &mut Vec<DirectAnomaly>) -> Self {
         odd.extend((0..parsed.odd.len() as u32).map(|at| DirectAnomaly::Internal { at }));
         match parsed.objects {
@@ -30,7 +31,7 @@ impl Versions {
         }
     }
 
-    /// Which transactions committed: those that were acknowledged, and those with a write that was read.
+    /// For each transaction, whether it counts as committed: it was acknowledged, or one of its writes was read.
     pub(crate) fn happened(&self, parsed: &ParsedHistory<'_>) -> Vec<bool> {
         let mut happened: Vec<bool> =
             parsed.operations.iter().map(|operation| operation.outcome() == Outcome::Ok).collect();
@@ -42,7 +43,7 @@ impl Versions {
         happened
     }
 
-    /// Whether the reads of a key are unambiguous.
+    /// Whether dependencies may be inferred from the reads of `key`: false if they are ambiguous or contradict each other.
     pub(crate) fn is_clear(&self, key: u32) -> bool {
         match self {
             Self::Lists(lists) => lists.is_clear(key),
@@ -50,7 +51,7 @@ impl Versions {
         }
     }
 
-    /// Adds the dependencies that the reads and writes imply.
+    /// Adds to `edges` the write-write, write-read and read-write dependencies that the version orders imply.
     pub(crate) fn relate(&self, parsed: &ParsedHistory<'_>, happened: &[bool], edges: &mut Edges) {
         match self {
             Self::Lists(lists) => lists.relate(parsed, happened, edges),
@@ -58,7 +59,7 @@ impl Versions {
         }
     }
 
-    /// The transactions that wrote or read the last `count` versions of the wanted keys.
+    /// The transactions that wrote or read the last `count` versions of each key that is true in `is_wanted`.
     pub(crate) fn newest(&self, parsed: &ParsedHistory<'_>, is_wanted: &[bool], count: usize) -> Vec<u32> {
         match self {
             Self::Lists(lists) => lists.newest(parsed, is_wanted, count),

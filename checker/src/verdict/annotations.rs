@@ -19,13 +19,14 @@ const GENERAL_NAMES: &str = "general_names";
 
 const ANNOTATIONS: [&str; 3] = [WARNINGS, UNCHECKED, GENERAL_NAMES];
 
-/// A key for a finding that does not depend on its position in the list.
+/// A string that identifies an anomaly by its name and operations, and so does not depend on its position in the list.
 fn identity(anomaly: &Anomaly) -> String {
     format!("{} {:?}", anomaly.kind, anomaly.ops)
 }
 
 impl CheckResult {
-    /// The name of `anomalies[at]`, followed by its general name if it was renamed after its cause.
+    /// The name of `anomalies[at]`, followed by its general name, the one that it had before, if it was renamed after its
+    /// cause. Empty if `at` is out of range.
     pub fn names(&self, at: usize) -> impl Iterator<Item = &str> {
         self.anomalies.get(at).into_iter().flat_map(|anomaly| {
             let general = self.stats.get(GENERAL_NAMES).and_then(|names| names[identity(anomaly)].as_str());
@@ -33,12 +34,13 @@ impl CheckResult {
         })
     }
 
-    /// Warnings for the user. They are not violations.
+    /// The texts of the result's notes for the user, from the stat `warnings`. They are not violations.
     pub fn warnings(&self) -> impl Iterator<Item = &str> {
         self.stats.get(WARNINGS).and_then(Value::as_array).into_iter().flatten().filter_map(Value::as_str)
     }
 
-    /// Why the check could not have failed on this history. Such a result is shown as "not checked", never as valid.
+    /// The reason why the check could not have failed on this history; `None` if it could. Such a result is shown as "not
+    /// checked", never as valid.
     #[must_use]
     pub fn unchecked(&self) -> Option<&str> {
         self.stats.get(UNCHECKED)?.as_str()
@@ -49,7 +51,7 @@ impl CheckResult {
         self.stats.insert(UNCHECKED.to_owned(), why.into());
     }
 
-    /// The entries of `stats` that are measurements.
+    /// The entries of `stats` that are measurements: all except the annotations.
     pub fn measurements(&self) -> impl Iterator<Item = (&String, &Value)> {
         self.stats.iter().filter(|(name, _)| !ANNOTATIONS.contains(&name.as_str()))
     }

@@ -1,4 +1,5 @@
-//! The outcome of each case of the workload `api`. A baseline compares these, and never the grouped findings.
+//! The outcome of each case of the workload `api`. A *baseline*, the stored results of an earlier run, is compared with these,
+//! and never with the report's findings, which group several cases.
 //!
 //! A *case* is one test of the API: a sequence of requests, called its steps. The *sweep* is the fixed list of cases,
 //! as opposed to the random ones.
@@ -8,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use crate::api::{FailureRecord, FailureSignature, RuleChange, StepResult};
 use crate::finding::Finding;
 
-/// The cases of one history.
+/// The outcomes of the `api` cases in one history, and how much of the sweep the run covered.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct Cases {
     /// The number of cases in the sweep of the release that wrote the history.
@@ -55,7 +56,7 @@ pub enum CaseStatus {
     Passed,
     /// It began, but a fault, a cap or the end of the run kept it from finishing.
     Undecided,
-    /// The run was told to leave it out.
+    /// The run was configured to leave it out.
     Skipped,
     /// It needs an operation, a stream or an index that the server lacks.
     Unsupported,
@@ -64,7 +65,8 @@ pub enum CaseStatus {
 }
 
 impl CaseStatus {
-    /// Whether the case began, but has no outcome that a baseline could record.
+    /// Whether the case began, but has no outcome that a baseline could record: it did not finish, or it failed after an
+    /// undecided step.
     #[must_use]
     pub fn is_undecided(&self) -> bool {
         match self {
@@ -74,7 +76,7 @@ impl CaseStatus {
     }
 }
 
-/// A wrong response in a case.
+/// The failure of a case: its wrong steps, the expected result, and whether it is a violation or only a warning.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct CaseFailure {
     /// The case's wrong steps.
@@ -89,7 +91,7 @@ pub struct CaseFailure {
     pub is_partial: bool,
     /// The `ops` of the report's finding under which this case is grouped. Empty if only a note reports the failure.
     pub group: Vec<u64>,
-    /// A finding for this case alone, with its sentence.
+    /// A finding for this case alone, with its explanation.
     #[serde(skip)]
     pub finding: Option<Finding>,
 }

@@ -1,7 +1,10 @@
 //! Collects what a check finds, and makes its report.
 //!
-//! A broken store breaks a rule a million times. The first few findings of each name are kept, and all are counted in the
-//! stats under that name.
+//! A broken store breaks a rule a million times. The first few findings of each name are kept, and all are counted in the stats
+//! under that name.
+//!
+//! A long history may be checked in *batches* of keys, whose reports are merged. *Summands* are the raw counts and samples that
+//! this needs.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,7 +17,7 @@ use crate::verdict::interim::Interim;
 use crate::verdict::summands::{Counted, Evidence, Points, Summands};
 use crate::verdict::{Report, Validity};
 
-/// How many findings of one name a report lists.
+/// How many findings of one name a report lists, apart from those with a new combination of names.
 pub(crate) const LISTED: u64 = 10;
 
 /// How many findings of one name are built and kept, so that a diagnosis can tell their causes apart. The rest are only
@@ -54,7 +57,9 @@ impl Findings {
         Self { merges: false, ..Self::new() }
     }
 
-    /// Adds a finding. One with the name, key and cause of an earlier one only raises that one's count.
+    /// Adds a finding. One with the name, key and operation at fault (`cause`) of an earlier one is merged into that one,
+    /// unless the collector is `unmerged`. The first `LISTED` of a name are listed, and so is any with a new combination of
+    /// general names. Further ones are kept unlisted up to `KEPT`, and beyond that only counted.
     pub(crate) fn add(&mut self, finding: Finding) {
         let cause = finding
             .cause
@@ -85,8 +90,8 @@ impl Findings {
         self.report.findings.push(finding);
     }
 
-    /// Like `add`, but calls `finding` only if the result will be kept. Past that limit nothing is merged, so the
-    /// caller must know that the finding's cause is new.
+    /// Like `add`, but once `KEPT` findings of this `name` exist, only counts one more and does not call `finding`. Past that
+    /// limit nothing is merged, so the caller must know that the finding's cause is new.
     pub(crate) fn add_with(&mut self, name: &str, finding: impl FnOnce() -> Finding) {
         if !self.only_counts(name) {
             self.add(finding());
@@ -180,7 +185,7 @@ impl Findings {
         &mut self.summands
     }
 
-    /// Adds a stat with the percentiles of these values.
+    /// Sets the stat `name` to the percentiles of `values`, and records them in the summands, so that batches can be merged.
     pub(crate) fn distribution(&mut self, name: &str, values: &[u64]) {
         let points = self.summands.distribution(&[name], Points::Jepsen, values, 0);
         self.stat(name, points);
@@ -190,13 +195,15 @@ impl Findings {
         self.report.stats.insert(name.to_owned(), value.into());
     }
 
-    /// Like [`Self::report`], and also hands the summands to `interim`, so that the report can be merged with others.
+    /// Like [`Self::report`], and also stores the summands in `interim`, the running check's side channel to its caller, unless
+    /// it has some already. The report can then be merged with those of other batches.
     pub(crate) fn report_to(mut self, interim: &Interim<'_>) -> Report {
         interim.summands.get_or_init(|| std::mem::take(&mut self.summands));
         self.report()
     }
 
-    /// The report: invalid if there is a finding, else unknown if something is undecided.
+    /// Finishes the report: invalid if there is a finding, else unknown if something is undecided, else valid. Adds each name's
+    /// count to the stats, and sorts the findings by their last operation, then by name.
     pub(crate) fn report(self) -> Report {
         let mut report = self.report;
         report.stats.extend(self.counts.into_iter().map(|(name, count)| (name, count.into())));

@@ -45,7 +45,7 @@ impl Facets {
     /// All facets are valid: the state before any key is added.
     pub const RIGHT: Self = Self { reads: Share::RIGHT, conditions: Share::RIGHT, images: Share::RIGHT };
 
-    /// Adds the results of other keys.
+    /// Merges in `other`, the results of other keys: for each facet, the worse validity wins, and the counts of keys add up.
     pub(crate) fn merge(&mut self, other: Self) {
         let pairs = [
             (&mut self.reads, other.reads),

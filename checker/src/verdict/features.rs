@@ -1,14 +1,16 @@
-//! Whether a server has the optional features that a run tried. A baseline compares them.
+//! Whether a server has the optional features that a run tried. A *baseline*, the stored results of an earlier run, records
+//! them for comparison.
 
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-/// How often a feature must fail to count as missing. Once is too few: a node may not yet know of a new index, or have lost
-/// the write whose old image is requested.
+/// How many requests for a feature must be rejected for it to count as missing. Once is too few: a node may not yet know of a
+/// new index, or have lost the write whose old image is requested.
 pub const TRIES: usize = 3;
 
-/// The `via` and the error of the indeterminate delete that stands for the server's removal of an expired item.
+/// The marker of an item's expiry (time to live) in a history. The server's removal of the item is recorded as an indeterminate
+/// delete, with this string as its `via` (API call) and as its error.
 pub const EXPIRY: &str = "expiry";
 
 /// Whether the server supports an optional feature.
@@ -27,7 +29,7 @@ pub enum FeatureStatus {
 /// The status of each feature that was tried. Baselines store the names, so those must not change.
 pub type FeatureSupport = BTreeMap<String, FeatureStatus>;
 
-/// How the requests for one feature ended in a history.
+/// The numbers of requests for one optional feature that the server served, rejected, or neither, in one history.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct Attempts {
     pub(crate) served: usize,

@@ -17,7 +17,7 @@ pub struct Interim<'a> {
     publish: Option<Publish<'a>>,
     /// The outcomes of the history's cases, if it has any.
     pub(crate) cases: OnceLock<Cases>,
-    /// The optional features that the load has tried.
+    /// The optional features that the workload has tried.
     pub(crate) features: OnceLock<FeatureSupport>,
     /// The data needed to merge the check's report with its reports on other batches of keys.
     pub(crate) summands: OnceLock<Summands>,
@@ -26,7 +26,7 @@ pub struct Interim<'a> {
 type Publish<'a> = &'a (dyn Fn(&[Finding]) + Sync);
 
 impl<'a> Interim<'a> {
-    /// `publish` gets the findings whenever they change.
+    /// An `Interim` that calls `publish` with all its findings whenever one is added.
     pub(crate) fn new(publish: Publish<'a>) -> Self {
         Self { publish: Some(publish), ..Self::default() }
     }
@@ -42,8 +42,8 @@ impl<'a> Interim<'a> {
         }
     }
 
-    /// Publishes a finished finding, unless one of the same name is already known. It replaces any undiagnosed one,
-    /// such as the provisional finding from `refuted`.
+    /// Publishes a finished finding, unless one of the same name is already known. It replaces any undiagnosed one, such as the
+    /// provisional finding from `refuted`. Does nothing without a publisher.
     pub(crate) fn found(&self, finding: &Finding) {
         let Some(publish) = self.publish else { return };
         let mut findings = self.lock();

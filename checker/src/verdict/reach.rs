@@ -2,7 +2,7 @@
 //!
 //! Other checkers report the longest linearization that they found. Here it needs no search. An object's history is
 //! linearizable without the observations that its anomalies exclude, so the operations that completed before the first
-//! excluded observation are too. No linearization extends past the end of the first certificate.
+//! excluded observation are too. No linearization extends past the end of the first counterexample.
 
 use serde::{Deserialize, Serialize};
 

@@ -1,4 +1,4 @@
-//! The result of a check as data, without sentences, and its conversion to [`CheckResult`].
+//! The result of a check as data, without explanations in prose, and its conversion to [`CheckResult`].
 
 use std::collections::BTreeMap;
 
@@ -49,19 +49,19 @@ pub struct Usage {
 }
 
 impl Report {
-    /// A report without findings.
+    /// A valid report without findings or stats.
     #[must_use]
     pub fn valid() -> Self {
         CheckResult::valid().into()
     }
 
-    /// The report of a check that could not decide anything.
+    /// The report of a check that could not decide anything: its validity is unknown, for the reason `why`.
     #[must_use]
     pub fn undecided(why: impl Into<String>) -> Self {
         CheckResult::undecided(why).into()
     }
 
-    /// Writes the explanation of each finding. Call this last and only once.
+    /// Fills in the prose explanation of each listed finding, from the operations of `history`. Call this last and only once.
     pub(crate) fn explain(&mut self, history: &History<'_>) {
         if !self.findings.is_empty() {
             let text = Narrator::new(history.operations());
@@ -69,7 +69,8 @@ impl Report {
         }
     }
 
-    /// Converts the report to the form that `results.json` has under `checks`.
+    /// Converts the report to the form that `results.json` has under `checks`: the listed findings become anomalies, and notes
+    /// and general names go into `stats`. Adds a reason under `unknown` if a stale read may instead be a lost write.
     #[must_use]
     pub fn view(&self) -> CheckResult {
         let mut result = CheckResult {
@@ -88,7 +89,8 @@ impl Report {
         result
     }
 
-    /// The view of a report on this history, with its sentences: what [`Check::judge`](super::Check::judge) returns.
+    /// Writes the explanation of each finding from `history`, and converts the report to what
+    /// [`Check::judge`](super::Check::judge) returns.
     #[must_use]
     pub fn into_result(mut self, history: &History<'_>) -> CheckResult {
         self.explain(history);
@@ -96,7 +98,8 @@ impl Report {
     }
 }
 
-/// A result that came without facts: from a user's own check, or from an earlier release.
+/// Converts a result from a user's own check, or from an earlier release. Its findings have no structured facts, and its
+/// annotations move from `stats` to their own fields.
 impl From<CheckResult> for Report {
     fn from(mut result: CheckResult) -> Self {
         let general: Vec<Vec<String>> = (0..result.anomalies.len())

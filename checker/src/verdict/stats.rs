@@ -14,13 +14,13 @@ pub struct Stat(&'static str);
 impl Stat {
     /// Accounts whose reads were checked only against bounds.
     pub const ACCOUNTS_ONLY_BOUNDED: Self = Self("accounts_only_bounded");
-    /// When the last key converged.
+    /// The time, in nanoseconds, at which the last key converged.
     pub const AGREED_AT_NS: Self = Self("agreed_at_ns");
     /// Balances that were compared with an earlier one.
     pub const BALANCES_COMPARED: Self = Self("balances_compared");
-    /// The cases of `api`, counted by outcome.
+    /// The cases of the workload `api`, counted by outcome.
     pub const CASES: Self = Self("cases");
-    /// Steps spent on shrinking counterexamples.
+    /// Search steps spent on shrinking counterexamples.
     pub const CERTIFICATE_STEPS: Self = Self("certificate_steps");
     /// Counterexamples that the verifier confirmed.
     pub const CERTIFICATES_CONFIRMED: Self = Self("certificates_confirmed");
@@ -32,7 +32,7 @@ impl Stat {
     pub const CONDITIONS_REFUSED: Self = Self("conditions_refused");
     /// Acknowledged deletes.
     pub const DELETES: Self = Self("deletes");
-    /// The checked requests of `api`, counted by feature.
+    /// The checked requests of the workload `api`, counted by feature.
     pub const FEATURES: Self = Self("features");
     /// The required availability. Absent if there is none.
     pub const FLOOR: Self = Self("floor");
@@ -62,11 +62,11 @@ impl Stat {
     pub const KEYS_UNVERSIONED: Self = Self("keys_unversioned");
     /// The replication lag of a global table, with a row for each pair of regions.
     pub const LAG: Self = Self("lag");
-    /// The bound on staleness. Absent if there is none.
+    /// The bound on staleness, in nanoseconds. Absent if there is none.
     pub const MAX_NS: Self = Self("max_ns");
     /// Operations that were checked.
     pub const OPERATIONS: Self = Self("operations");
-    /// When the last write or heal ended.
+    /// The time, in nanoseconds, at which the last write or heal ended.
     pub const QUIET_AT_NS: Self = Self("quiet_at_ns");
     /// Successful reads.
     pub const READS: Self = Self("reads");
@@ -88,7 +88,7 @@ impl Stat {
     pub const TRANSFERS_UNREAD: Self = Self("transfers_unread");
     /// Elements of sets that were checked without version vectors.
     pub const UNVERSIONED_ELEMENTS: Self = Self("unversioned_elements");
-    /// Values that responses showed.
+    /// Observed values, lists or balances that the check `provenance` examined.
     pub const VALUES: Self = Self("values");
     /// Acknowledged writes.
     pub const WRITES: Self = Self("writes");
@@ -107,10 +107,11 @@ pub trait Stats {
     /// The stat's JSON, if the check has set it.
     fn value(&self, stat: Stat) -> Option<&Value>;
 
-    /// How often the check found this anomaly. None if it lists all of them instead of counting them.
+    /// How often the check found the anomaly `name`, from the stat of that name. `None` if there is no such stat: it found
+    /// none, or lists all of them instead of counting them.
     fn count_of_anomaly(&self, name: &str) -> Option<u64>;
 
-    /// The stat's number, if the check has set it.
+    /// The stat's value, if the check has set it and it is a non-negative integer.
     fn number(&self, stat: Stat) -> Option<u64> {
         self.value(stat)?.as_u64()
     }

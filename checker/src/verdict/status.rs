@@ -16,7 +16,8 @@ pub enum CheckStatus<'c> {
 }
 
 impl<'c> CheckStatus<'c> {
-    /// The status of a result, also of one that an earlier release stored.
+    /// The status of a result, also of one that an earlier release stored. A valid result is `NotExamined` if it records why it
+    /// could not have failed, and otherwise `Passed`.
     #[must_use]
     pub fn of(result: &'c CheckResult) -> Self {
         Self::new(result.valid, result.unchecked())

@@ -24,7 +24,8 @@ pub(crate) enum By {
 /// The strings written by one function, put or append.
 #[derive(Debug, Default)]
 struct Pieces<'h> {
-    /// For each piece, the first call that did not fail and the first that did; `Moment::END` if there is none.
+    /// For each piece, the moment of the first invocation that did not fail and of the first that did; `Moment::END` if there
+    /// is none.
     known: FxHashMap<&'h [u8], (Moment, Moment)>,
     lengths: Vec<usize>,
 }
@@ -39,7 +40,8 @@ impl<'h> Pieces<'h> {
         }
     }
 
-    /// The moment at which the write of a known piece was invoked.
+    /// The moment of the first invocation that writes `piece` and did not fail. Under `By::Attempt`, if there is none before
+    /// `end`, that of the first failed one. Panics if the piece is unknown.
     fn writer(&self, piece: &[u8], end: Moment, by: By) -> Moment {
         let (call, failed) = self.known[piece];
         if by == By::Attempt && call >= end { failed } else { call }
@@ -74,7 +76,8 @@ impl<'h> Texts<'h> {
         pieces.add(piece, call, failed);
     }
 
-    /// Whether a response at `end` may return this string. If so, the string is cached.
+    /// Whether the puts and appends that were invoked before `end`, and did not fail, can produce `text`. If so, it is cached,
+    /// so that a later string that extends it is checked only from there on.
     pub(crate) fn explain(&mut self, text: &'h str, end: Moment) -> bool {
         let known = self.last.filter(|&(last, came)| came <= end && text.starts_with(last));
         let goes_on = known.is_some_and(|(last, _)| self.leads(text, vec![last.len()], end, By::Effect));
@@ -85,14 +88,16 @@ impl<'h> Texts<'h> {
         explained
     }
 
-    /// Whether the writes that `by` selects explain a string.
+    /// Whether an optional put followed by appends can produce `text`, using the writes that `by` selects for a response at
+    /// `end`.
     fn can_be(&self, text: &str, end: Moment, by: By) -> bool {
         let puts = self.puts.at(text.as_bytes(), end, by);
         self.leads(text, std::iter::once(0).chain(puts).collect(), end, by)
     }
 
-    /// The invocations of the selected writes that make up a string, in order, and whether the split is ambiguous. A piece
-    /// with several writes is attributed to the first selected one.
+    /// Splits `text` into pieces of the writes that `by` selects for a response at `end`. Returns the moments at which these
+    /// writes were invoked, in the order of the pieces, and whether there are other splits; `None` if there is no split. A
+    /// piece with several writes is attributed to the first selected one.
     pub(crate) fn split(&self, text: &str, end: Moment, by: By) -> Option<(Vec<Moment>, bool)> {
         let text = text.as_bytes();
         // For each position: where its last piece begins, that piece's write, and whether there are several ways there.
@@ -122,7 +127,8 @@ impl<'h> Texts<'h> {
         Some((writers, ways[text.len()]?.2))
     }
 
-    /// Whether appends lead from one of these offsets to the end of the string.
+    /// Whether the appends that `by` selects for a response at `end` can produce the rest of `text` from one of the byte
+    /// offsets in `open`.
     fn leads(&self, text: &str, mut open: Vec<usize>, end: Moment, by: By) -> bool {
         let text = text.as_bytes();
         let mut reached = vec![false; text.len() + 1];

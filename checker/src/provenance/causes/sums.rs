@@ -6,7 +6,7 @@
 
 use crate::history::Moment;
 
-/// The bounds for a prefix of the increments.
+/// The least sum, the greatest sum and the common divisor of the increments invoked up to some moment.
 #[derive(Debug, Clone, Copy)]
 struct Reach {
     /// When the last of them was invoked.
@@ -26,7 +26,7 @@ impl Reach {
 pub(crate) struct Sums(Vec<Reach>);
 
 impl Sums {
-    /// Records the next increment.
+    /// Records an increment by `delta`, invoked at `call`. Increments must be added in invocation order.
     pub(crate) fn add(&mut self, call: Moment, delta: i128) {
         let Reach { low, high, unit, .. } = self.0.last().copied().unwrap_or(Reach::NOTHING);
         let unit = greatest_divisor(unit, delta.unsigned_abs());

@@ -21,7 +21,7 @@ pub(crate) struct Exclusions {
     pub(crate) originals: Vec<u32>,
 }
 
-/// The exclusions that apply to one search.
+/// A view of the exclusions that apply to a search at one strength.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Excluded<'e> {
     all: &'e Exclusions,
@@ -37,20 +37,21 @@ impl Exclusions {
         (transaction, self.originals.get(key as usize).copied().unwrap_or(key))
     }
 
-    /// Excludes a transaction's reads of a key for levels that include `strength`. Returns true if they were not yet excluded
-    /// at any strength.
+    /// Excludes a transaction's reads of a key for every level at least as strong as `strength`. Returns true if they were not
+    /// yet excluded at any strength.
     pub(crate) fn add_read(&mut self, strength: Strength, transaction: u32, key: u32) -> bool {
         let strengths = self.reads.entry(self.slot(transaction, key)).or_default();
         std::mem::replace(strengths, *strengths | bit(strength)) == 0
     }
 
-    /// Excludes a transaction's writes to a key for levels that include `strength`, so that nothing is inferred from their
-    /// position in the version order.
+    /// Excludes a transaction's writes to a key for every level at least as strong as `strength`, so that nothing is inferred
+    /// from their position in the version order.
     pub(crate) fn add_write(&mut self, strength: Strength, transaction: u32, key: u32) {
         *self.writes.entry(self.slot(transaction, key)).or_default() |= bit(strength);
     }
 
-    /// Excludes the culprits of a cycle that violates `strength`.
+    /// Excludes the culprits of the cycle `steps` for every level at least as strong as `strength`: the later write of a write
+    /// dependency, or else the read that the edge depends on.
     pub(crate) fn add_cycle(&mut self, strength: Strength, steps: &[Step]) {
         for step in culprits(steps) {
             let key = step.label.key();

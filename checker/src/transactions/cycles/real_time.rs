@@ -12,7 +12,8 @@ use crate::transactions::graph::{Edges, Relation};
 use crate::transactions::observations::ParsedHistory;
 use crate::transactions::phenomena::Within;
 
-/// The interval of a transaction, and its node. `end` is `None` unless it was acknowledged.
+/// A transaction's graph node, and the positions in the history of its invocation and completion. `end` is `None` unless it was
+/// acknowledged.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Span {
     pub(crate) node: u32,

@@ -21,7 +21,8 @@ use crate::transactions::phenomena::Phenomenon;
 /// The number of edges that are tried for a shorter cycle once one is found.
 const TRIED: usize = 64;
 
-/// Cycles are removed in passes, up to these lengths, so that a read is blamed by its shortest cycle.
+/// The greatest cycle length, in transactions, of each pass that removes cycles. Short ones go first, so that a read is blamed
+/// by its shortest cycle.
 const PASSES: [u32; 3] = [2, 4, u32::MAX];
 
 /// An edge between two transactions.
@@ -33,7 +34,8 @@ pub(crate) struct Step {
 }
 
 impl Step {
-    /// The writes that this step places after its source: those of its target, if it is an anti- or write dependency.
+    /// The indexes of the writes that this step orders after its source: its target's writes to the step's key, if it is an
+    /// anti- or write dependency, and otherwise none.
     pub(crate) fn missed_writes(&self, parsed: &ParsedHistory<'_>) -> impl Iterator<Item = u32> {
         let is_miss = matches!(self.label.relation(), Relation::Anti | Relation::Update | Relation::Write);
         let key = self.label.key();
@@ -87,7 +89,9 @@ impl Rule {
         Self { begins, passes, apart, most }
     }
 
-    /// The state after an edge, or none if the edge is not allowed here. Node `n` has the states `2n` and `2n + 1`.
+    /// The state after following an edge, given as its target and label, from `state`; `None` if the rule forbids the edge
+    /// there. Node `n` has the states `2n` and `2n + 1`; the odd one follows an anti-dependency, if adjacent ones are
+    /// forbidden.
     fn pass(self, state: u32, (to, label): (u32, Label)) -> Option<u32> {
         let relation = label.relation();
         let was_anti = state & 1;
@@ -101,7 +105,7 @@ impl Rule {
         Some(to * 2 + is_anti)
     }
 
-    /// The state after the first edge of a cycle.
+    /// The state after the first edge of a cycle; `None` if a cycle of this kind cannot begin with that edge.
     fn begin(self, (to, label): (u32, Label)) -> Option<u32> {
         let is_anti = self.apart && label.relation() == Relation::Anti;
         (label.relation().bit() & self.begins != 0).then_some(to * 2 + u32::from(is_anti))
@@ -139,8 +143,9 @@ pub(crate) fn shortest(
     Ok(best)
 }
 
-/// Cuts the culprits of the cycle `first`, and then those of every other cycle of its kind, which it adds to `others`.
-/// Fails if the steps run out, in which case there may be more cycles.
+/// Finds further cycles of this phenomenon by elimination: cuts from `graph` the edges that the cycle `first` is blamed on,
+/// then does the same for each remaining cycle, and appends that to `others`. Nodes below `transactions` are transactions, and
+/// the rest joints. Fails if `steps` runs out, in which case there may be more cycles.
 pub(crate) fn remove_all(
     mut graph: Graph,
     transactions: u32,
@@ -180,7 +185,8 @@ pub(crate) fn remove_all(
     Ok(())
 }
 
-/// A reusable path search. Visits are stamped with the number of the search, so that nothing has to be cleared.
+/// A reusable search for shortest paths in the product graph of one rule. Visits are stamped with the number of the search, so
+/// that nothing has to be cleared.
 struct PathSearch {
     transactions: u32,
     rule: Rule,
@@ -224,12 +230,14 @@ impl PathSearch {
         self.component[from] == self.component[to] && self.rank.get(from) <= self.rank.get(to)
     }
 
-    /// The state after an edge, if a cycle may begin with it.
+    /// The state after `edge`, which leaves the node `from`. `None` if the rule forbids it as a first edge, or if no path can
+    /// lead back.
     fn begin(&self, from: u32, edge: (u32, Label)) -> Option<u32> {
         self.rule.begin(edge).filter(|&begun| self.may_reach(begun, from * 2))
     }
 
-    /// The shortest path between two states through at most `longest` transactions, as the target and label of each edge.
+    /// The shortest path between two states through at most `longest` transactions, as the target node and label of each edge;
+    /// `Ok(None)` if there is none. Deducts one from `steps` for each edge examined, and fails if none is left.
     fn back(
         &mut self,
         graph: &Graph,
@@ -275,7 +283,8 @@ impl PathSearch {
     }
 }
 
-/// Contracts the joints of a cycle. A path through joints has the label of its first edge.
+/// Converts a cycle, given as the edge `first` from `start` and the `path` back, into steps between transactions, which are the
+/// nodes below `transactions`. A path through joints becomes one step with the label of its first edge.
 fn fold(start: u32, first: (u32, Label), path: &[(u32, Label)], transactions: u32) -> Vec<Step> {
     let (mut from, mut label) = (start, None);
     let mut steps = Vec::new();

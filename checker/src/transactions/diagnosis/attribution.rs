@@ -38,7 +38,8 @@ pub(crate) struct Removal {
     pub(crate) exclusions: Exclusions,
 }
 
-/// The writes that were never read or that disappeared. They are identified by key and value, which a [`Removal`] preserves.
+/// What the loss analysis found: the writes that were never read, those that disappeared, and the longest lag of a stale read.
+/// Failed writes are omitted. Writes are identified by key and value, which a [`Removal`] preserves.
 #[derive(Default)]
 pub(crate) struct Traces {
     unseen: FxHashSet<(u32, Atom)>,
@@ -131,7 +132,8 @@ impl<'c, 'h> Attribution<'c, 'h> {
     }
 }
 
-/// The reads of failed appends that disappeared again. The analysis finds only those in a key's longest read.
+/// An aborted-read anomaly for each failed append that was read and then disappeared, unless `known` has one for it. The
+/// analysis finds only those in a key's longest read.
 fn rolled_back_appends(
     parsed: &ParsedHistory<'_>,
     losses: &Losses,
@@ -146,8 +148,8 @@ fn rolled_back_appends(
         .collect()
 }
 
-/// Whether the loss of `write` explains this edge, which misses that write. It does not if the miss happened while
-/// other reads still returned the write.
+/// Whether `write` is lost and its loss explains `step`, a cycle's edge that misses that write. It does not if the miss
+/// happened while other reads still returned the write.
 fn follows_from_loss(parsed: &ParsedHistory<'_>, losses: &Losses, step: &Step, write: u32) -> bool {
     let Some(missing) = losses.of(write).filter(|missing| missing.is_lost()) else { return false };
     match step.label.relation() {
@@ -246,7 +248,8 @@ impl Removal {
         }
     }
 
-    /// Where whole reads of a list disagree, removes the smaller side, so that the list has an order again.
+    /// Where unabbreviated reads of a list disagree, marks the smaller side's reads for removal, so that the list has an order
+    /// again; on a tie, those that contradict the longest read. Also excludes the disputed appends from the search for cycles.
     fn settle_conflicts(&mut self, parsed: &ParsedHistory<'_>, anomalies: &[DirectAnomaly]) {
         // For each key: the first disputed position, and the number of reads that contradict the longest read minus the
         // number that agree with it.

@@ -43,7 +43,7 @@ fn evidence_of_duplicate(persists: bool) -> Evidence {
     }
 }
 
-/// The names of all causes that fit, the main one first.
+/// The names of all causes that fit `evidence`, the main one first. Empty if no cause explains it.
 fn fitting_names(evidence: Evidence) -> Vec<String> {
     let causes = causes(evidence);
     std::iter::once(causes.main)
@@ -53,7 +53,8 @@ fn fitting_names(evidence: Evidence) -> Vec<String> {
         .collect()
 }
 
-/// Renames a finding after its main cause, if it has one. `--allow` still matches the previous name.
+/// Renames a finding after the main cause that fits `evidence`, if there is one, and lists the other causes in `also_fits`.
+/// `--allow` still matches the previous name.
 fn name_after(finding: &mut Finding, evidence: Evidence) {
     if let [main, others @ ..] = &fitting_names(evidence)[..] {
         finding.specialise(main);
@@ -90,7 +91,7 @@ pub(super) fn cycle_finding(prover: Prover<'_>, traces: &Traces, found: &Cycles)
     Finding { count: found.count(), also_fits, absence, ..Finding::of(anomaly, facts) }
 }
 
-/// Whether a cycle is one read that missed a write which had completed.
+/// Whether a cycle looks like one stale read: it has exactly one anti-dependency, and an edge of session or real-time order.
 fn is_one_late_read(steps: &[Step]) -> bool {
     let mut relations = steps.iter().map(|step| step.label.relation());
     let misses = relations.clone().filter(|relation| matches!(relation, Relation::Anti | Relation::Update));

@@ -133,7 +133,8 @@ struct Builder<'b> {
 }
 
 impl Builder<'_> {
-    /// Adds the prefixes for the writes that disappeared from one key.
+    /// Adds up to `MOST` prefixes for `vanished`, the writes that disappeared from one key, sorted by `since`. Stops early once
+    /// the prefixes exceed their size limit.
     fn key(&mut self, mut vanished: &[Vanished]) {
         let whole = self.whole;
         let began = |&read: &u32| whole.began(whole.reads[read as usize].by);
@@ -153,7 +154,8 @@ impl Builder<'_> {
         }
     }
 
-    /// Adds a key's history up to the event `end`. No write disappeared from it before the event `intact`.
+    /// Adds a copy of `key` with its history up to the event `end`, without the writes that are already gone and the reads that
+    /// depend on them. No further write disappeared from it before the event `intact`.
     fn prefix(&mut self, key: u32, end: u32, intact: u32) {
         let (whole, copy) = (self.whole, self.selection.copy(key));
         for &at in self.writes.of(key) {

@@ -20,13 +20,13 @@ use crate::transactions::subhistory::CycleCase;
 use crate::transactions::versions::Versions;
 use crate::transactions::versions::lists::Lists;
 
-/// The number of cases that the facts list.
+/// The most cases that the facts of a cycle list.
 const CASES: usize = 4;
 
-/// The number of a list's last elements that the facts hold.
+/// The most elements, from the end of a list, that the facts of a read hold.
 const TAIL: usize = 4;
 
-/// Looks up the evidence for findings.
+/// Builds the facts of findings, by looking up reads and writes in the parsed history and its inferred version orders.
 #[derive(Clone, Copy)]
 pub(crate) struct Prover<'c> {
     pub(crate) parsed: &'c ParsedHistory<'c>,
@@ -34,7 +34,7 @@ pub(crate) struct Prover<'c> {
 }
 
 impl Prover<'_> {
-    /// The indexes of these transactions in the history.
+    /// The `index` in the history of each of `transactions`, which are given as positions among the operations.
     pub(crate) fn indexes(&self, transactions: Vec<u32>) -> Vec<u64> {
         transactions.into_iter().map(|transaction| self.parsed.operation(transaction).index).collect()
     }
@@ -70,7 +70,8 @@ impl Prover<'_> {
         }
     }
 
-    /// [`Prover::read`] of an index into the reads.
+    /// The facts of the read with index `at`: its operation, key and step, and the value that it returned. For a list, that is
+    /// its length and its last `TAIL` elements.
     pub(crate) fn read_at(&self, at: u32) -> facts::Read {
         self.read(&self.parsed.reads[at as usize])
     }
@@ -128,8 +129,8 @@ impl Prover<'_> {
         }
     }
 
-    /// The facts for a read that misses its own transaction's writes. They cite the last of those writes that is not
-    /// where the read should show it.
+    /// The facts for a read that misses its own transaction's writes. They cite the last of those writes that is not at the
+    /// position where the read should show it.
     fn internal(&self, read: &Read) -> IsolationFacts {
         let own: Vec<u32> = self.writes(read.by, read.key).take(read.own as usize).collect();
         let seen = self.parsed.elements(read).iter().rev();
@@ -209,7 +210,7 @@ impl Prover<'_> {
         })
     }
 
-    /// A write-write dependency that a case assumes.
+    /// The edge for a write-write step whose order of writes `case` assumes. `None` if it assumes none for this step.
     fn assumed(&self, step: Step, case: &CycleCase) -> Option<Edge> {
         let mut pairs = self.overwritten(step, case);
         let (earlier, later) =
@@ -243,7 +244,8 @@ impl Prover<'_> {
         })
     }
 
-    /// The read and the write of an anti-dependency.
+    /// The read and the write (by index) that show the anti-dependency `step`: a read of a version that `case` assumes the
+    /// write overwrote, or else the first read that certainly missed a write. `None` if there is neither.
     fn missed(&self, step: Step, case: &CycleCase) -> Option<(&Read, u32)> {
         let assumed = self.overwritten(step, case).find_map(|(earlier, later)| {
             let (earlier, mut reads) =
@@ -262,7 +264,7 @@ impl Prover<'_> {
     }
 }
 
-/// The steps of a cycle, from its earliest transaction.
+/// The steps of a cycle, rotated to begin at the transaction that was invoked first.
 fn rotated(steps: &[Step]) -> impl Iterator<Item = Step> {
     let first = (0..steps.len()).min_by_key(|&at| steps[at].from).unwrap_or(0);
     steps[first..].iter().chain(&steps[..first]).copied()

@@ -6,7 +6,7 @@
 
 use crate::transactions::observations::NONE;
 
-/// Twice a variable's number, plus one if it is negated.
+/// A literal of the SAT problem, encoded as twice its variable's number, plus one if it is negated.
 pub(crate) type Literal = u32;
 
 #[derive(Debug, Clone, Copy)]
@@ -50,7 +50,7 @@ pub(crate) struct Clauses {
 }
 
 impl Clauses {
-    /// The positive literal of a new variable.
+    /// Adds an unassigned variable, and returns its positive literal.
     pub(crate) fn variable(&mut self) -> Literal {
         self.assignments.push(Assignment { literal: NONE, level: 0, reason: NONE });
         self.watches.extend([Vec::new(), Vec::new()]);
@@ -86,7 +86,7 @@ impl Clauses {
         self.trail.push(literal);
     }
 
-    /// Records a clause that needs no derivation, and returns its number.
+    /// Records a clause that needs no derivation, and returns its number. It is not watched, so `propagate` ignores it.
     pub(crate) fn axiom(&mut self, literals: Vec<Literal>) -> u32 {
         self.add(Clause { literals, premises: Vec::new() })
     }
@@ -174,7 +174,8 @@ impl Clauses {
         self.decisions.truncate(level);
     }
 
-    /// The axioms that contradict each other, given a clause that is false without any decision.
+    /// An unsatisfiable core: the numbers, ascending, of the axioms from which `conflict` follows. `conflict` is a clause that
+    /// is false without any decision.
     pub(crate) fn core(&self, conflict: u32) -> Vec<u32> {
         let with_facts = |clause: u32| {
             let facts = self.literals(clause).iter().map(|literal| Premise::Fact(literal / 2));

@@ -20,7 +20,7 @@ use crate::transactions::observations::NONE;
 const OUT: usize = 0;
 const IN: usize = 1;
 
-/// The graph. An edge is identified by its index in [`Dag::edges`].
+/// A directed graph with a topological order of its nodes. An edge is identified by its index in [`Dag::edges`].
 pub(crate) struct Dag {
     pub(crate) edges: Vec<Edge>,
     /// Each node's position in the topological order.
@@ -90,8 +90,9 @@ impl Dag {
         self.adjacent(node, IN).map(|(_, from)| from)
     }
 
-    /// Orders the nodes by the earliest deadline among each node and its descendants, and returns them in that order.
-    /// Nodes beyond the end of `deadlines` have none of their own. The error lists the edges of a cycle.
+    /// Computes a topological order, by the earliest deadline among each node and its descendants, stores it in `position`, and
+    /// returns the nodes in that order. Nodes beyond the end of `deadlines` have none of their own. The error lists the edge
+    /// indexes of a cycle.
     pub(crate) fn sort(&mut self, mut deadlines: Vec<u32>) -> Result<Vec<u32>, Vec<u32>> {
         let nodes = self.heads.len();
         deadlines.resize(nodes, NONE);
@@ -118,8 +119,9 @@ impl Dag {
         Ok(order)
     }
 
-    /// Returns the edges of a cycle, starting the search at a node that `sort` could not order. Every such node has an
-    /// unordered successor, so following those must lead to a cycle.
+    /// Returns the edge indexes of a cycle, and resets all positions to 0. The search starts at `node`, which `sort` could not
+    /// order: its count in `waiting` is not 0. Every such node has an unordered successor, so following those must lead to a
+    /// cycle.
     fn cycle(&mut self, mut node: u32, waiting: &[u32]) -> Vec<u32> {
         let mut seen = vec![false; waiting.len()];
         while !std::mem::replace(&mut seen[node as usize], true) {
@@ -129,7 +131,8 @@ impl Dag {
         self.path(node, node, |_| 1)
     }
 
-    /// Adds an edge and notes the nodes that changed position. Returns false, and changes nothing, if it would close a cycle.
+    /// Adds an edge, restores the topological order, and appends the nodes that changed position to `moved`. Returns false, and
+    /// changes nothing, if the edge would close a cycle.
     pub(crate) fn insert(&mut self, edge: Edge, moved: &mut Vec<u32>) -> bool {
         if self.position[edge.from as usize] > self.position[edge.to as usize] {
             let Some(mut nodes) = self.between(edge.from, edge.to, IN) else { return false };

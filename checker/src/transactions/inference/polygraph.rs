@@ -41,7 +41,8 @@ impl<'p> Polygraph<'p> {
         (node < members + self.offset).then(|| node % members)
     }
 
-    /// The dependencies that hold in every version order.
+    /// The edges that hold in every version order: write-read dependencies, those that follow from the known part of each key's
+    /// version order, and those of the order `within`, such as real time.
     pub(crate) fn known(&self, within: Within) -> Edges {
         let history = self.history;
         let members = history.members.len() as u32;
@@ -76,7 +77,8 @@ impl<'p> Polygraph<'p> {
         edges
     }
 
-    /// Adds that the writer and the readers of one version precede some later versions, in a linear number of edges.
+    /// Adds edges from the `writer` (`NONE` for the initial state) and the `readers` of one version to the writers of the
+    /// `later` versions, which must be sorted by writer. The number of edges is linear.
     fn precede(&self, (writer, readers): (u32, &[u32]), later: &[Version], edges: &mut Edges) {
         let Some(&Version { key, .. }) = later.first() else { return };
         for version in later.iter().filter(|version| writer != NONE && version.writer != writer) {
@@ -102,7 +104,8 @@ impl<'p> Polygraph<'p> {
         }
     }
 
-    /// The dependencies that follow if one version precedes another.
+    /// The edges that follow if the version `earlier` precedes the version `later`: a write dependency between their writers,
+    /// and an anti-dependency from each other reader of `earlier` to the writer of `later`.
     pub(crate) fn implied(&self, earlier: u32, later: u32) -> impl Iterator<Item = Edge> {
         let Version { key, writer, .. } = self.history.versions[later as usize];
         let edge = move |from, to, relation| Edge { from, to, label: Label::new(relation, key) };
@@ -118,7 +121,7 @@ impl<'p> Polygraph<'p> {
         written.midpoint(reads.fold(written, u32::max))
     }
 
-    /// Whether real time suggests that one version precedes another. This only guides the search.
+    /// Whether real time suggests that the version `earlier` precedes the version `later`. This only guides the search.
     pub(crate) fn is_likely(&self, earlier: u32, later: u32) -> bool {
         // When the write began, when it had certainly taken effect, and when its last read began.
         let [one, other] = [earlier, later].map(|version| {

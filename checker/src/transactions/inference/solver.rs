@@ -160,7 +160,8 @@ impl Solver<'_> {
         Ok(())
     }
 
-    /// Turns a conflict without decisions into a proof, with one case for each cycle in the unsatisfiable core.
+    /// Turns `conflict`, a clause that is false without any decision, into a proof that every version order has a cycle: one
+    /// case for each cycle in the unsatisfiable core.
     fn refutation(&self, conflict: u32) -> Decision {
         let case = |axiom: u32| {
             let assumed =
@@ -171,7 +172,8 @@ impl Solver<'_> {
     }
 }
 
-/// The version order that the current topological order implies.
+/// The candidate version order that the current topological order implies: each key's versions, sorted by their writers'
+/// positions. It tracks which versions must be checked again.
 struct Candidate {
     /// The key, the writer's position and the number of each version whose order is open.
     order: BTreeSet<(u32, u32, u32)>,
@@ -209,7 +211,8 @@ impl Candidate {
         }
     }
 
-    /// Follows the nodes that moved, and marks every version whose dependencies on its successor may be affected.
+    /// Drains `moved`, the nodes that changed position, and reorders their versions. Marks as unchecked every version whose
+    /// dependencies on its successor may be affected.
     fn update(&mut self, graph: &Polygraph<'_>, dag: &Dag, moved: &mut Vec<u32>) {
         moved.sort_unstable();
         moved.dedup();
@@ -234,7 +237,8 @@ impl Candidate {
         }
     }
 
-    /// The earliest two consecutive versions whose dependencies contradict the topological order.
+    /// The earliest two consecutive versions of a key whose dependencies contradict the topological order. `None` if there are
+    /// none, so that the candidate is valid. Versions that pass are marked as checked.
     fn violation(&mut self, graph: &Polygraph<'_>, dag: &Dag) -> Option<(u32, u32)> {
         while let Some(&Reverse((_, version))) = self.unchecked.peek() {
             let entry = self.entries[version as usize];

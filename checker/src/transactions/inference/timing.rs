@@ -10,7 +10,8 @@
 use crate::transactions::observations::NONE;
 use crate::transactions::subhistory::Subhistory;
 
-/// An estimate draws on transactions up to this many reads away. More rounds save the solver little.
+/// The number of rounds of averaging, so that an estimate draws on transactions up to this many reads away. More rounds save
+/// the solver little.
 const ROUNDS: usize = 8;
 
 /// The weight of an interval is this divided by its length, and at least 1.

@@ -29,8 +29,9 @@ use crate::verdict::Budget;
 /// A read, and another version of its key whose writer is visible to the reader.
 type Inference = (Observation, u32);
 
-/// Builds the graph of which transactions each one sees, and infers from it which versions precede those that were
-/// read. `None` if the graph has a cycle or the memory budget runs out.
+/// Builds the graph of which transactions each one sees, under causal consistency (with `is_causal`) or else read atomic.
+/// Returns it with the inferences: which versions precede those that were read. `None` if the graph has a cycle or the memory
+/// budget runs out.
 fn infer(history: &Subhistory<'_>, is_causal: bool, budget: &Budget) -> Option<(Dag, Vec<Inference>)> {
     let mut edges = Edges::new(history.members.len() as u32);
     if is_causal {
@@ -72,8 +73,9 @@ fn is_new(history: &Subhistory<'_>, (read, visible): Inference) -> bool {
     if is_list { visible > read.version } else { visible != read.version }
 }
 
-/// Returns a cycle for each read of a list that lacks the append of a visible transaction, with a short cycle first.
-/// The flag says whether `steps` sufficed to find them all. Fails if it cannot decide whether there is such a read.
+/// Returns a cycle for each transaction and list whose read lacks the append of a visible transaction, with a short cycle
+/// first. Visibility is causal with `is_causal`, or else that of read atomic. The flag says whether the work budget `steps`
+/// sufficed to find them all. Fails if the visibility graph has a cycle or is too large.
 pub(crate) fn missed_appends(
     history: &Subhistory<'_>,
     is_causal: bool,
@@ -120,7 +122,8 @@ pub(crate) fn decide(history: &Subhistory<'_>, is_causal: bool, budget: &Budget)
     Decision::Refuted(cases)
 }
 
-/// The cycle that exists if an inference is false: the read missed a visible write.
+/// The cycle that exists if an inference is false: the path in `dag` by which the writer of `visible` is visible to the reader,
+/// closed by the anti-dependency of the read that missed it.
 fn missed(history: &Subhistory<'_>, dag: &mut Dag, (read, visible): Inference) -> CycleCase {
     let writer = history.writer(visible);
     let path = dag.path(writer, read.reader, |_| 1);
@@ -129,7 +132,8 @@ fn missed(history: &Subhistory<'_>, dag: &mut Dag, (read, visible): Inference) -
     history.case(&cycle, (read.version != NONE).then_some((read.version, visible)))
 }
 
-/// The inferences under read atomic, where a transaction sees exactly the transactions that it reads from.
+/// The inferences under read atomic, where a transaction sees exactly the transactions that it reads from. `written` lists the
+/// versions that each member wrote.
 fn atomic(history: &Subhistory<'_>, written: &Groups<u32, u32>) -> Vec<Inference> {
     let key = |version: u32| history.versions[version as usize].key;
     let mut inferences = Vec::new();
@@ -240,7 +244,8 @@ fn causal(
     Some(inferences)
 }
 
-/// Chains of causally ordered writers. A clock has the time of the latest visible writer in each chain, or 0.
+/// A partition of the writers into chains, each in causal order. A vector clock holds, for each chain, the topological position
+/// plus 1 of the latest visible writer, or 0.
 struct Chains<'a, 'h> {
     history: &'a Subhistory<'h>,
     written: &'a Groups<u32, u32>,
@@ -274,7 +279,8 @@ impl Chains<'_, '_> {
         }
     }
 
-    /// Removes the writers that no longer matter at this position, which frees their chains.
+    /// Removes from the end of each chain the writers, and their versions, that no read after the topological `position` can
+    /// depend on. That lets other writers extend the chain.
     fn retire(&mut self, position: u32) {
         for (chain, writers) in self.writers.iter_mut().enumerate() {
             while let Some(writer) = writers.pop_if(|writer| self.horizons[*writer as usize] <= position) {
@@ -286,8 +292,8 @@ impl Chains<'_, '_> {
         }
     }
 
-    /// Appends a writer to a chain whose last writer it sees, preferring the most recent one. Starts a new chain if
-    /// there is none.
+    /// Appends `writer` to a chain that is empty or whose last writer it sees, preferring the most recent one, or else to a new
+    /// chain. Sets that chain's entry in `clock`, the writer's vector clock.
     fn add(&mut self, writer: u32, clock: &mut Vec<u32>) {
         let count = self.writers.len();
         let visible = (0..count)

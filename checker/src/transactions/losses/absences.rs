@@ -22,7 +22,8 @@ fn writer<'p, 'h>(parsed: &'p ParsedHistory<'h>, write: u32) -> &'p Operation<'h
     parsed.operation(parsed.writes[write as usize].by)
 }
 
-/// Describes how a write disappeared and which reads missed it. `reads` are the acknowledged reads of its key.
+/// Describes how the write in `missing` disappeared, and which reads missed it: those of `reads`, the acknowledged reads of its
+/// key, that began after it was last known to exist. `None` if there are none.
 pub(super) fn lasting(
     parsed: &ParsedHistory<'_>,
     versions: &Versions,
@@ -38,8 +39,9 @@ pub(super) fn lasting(
     Absence::lasting(course, writer(parsed, missing.write), misses.iter().map(|&read| reader(parsed, read)))
 }
 
-/// Describes the stale read with the longest lag behind a write that a later read shows. All reads are scanned, because
-/// one reported cycle stands for many stale reads.
+/// Describes the stale read with the longest lag behind an acknowledged write that a later read shows; `None` if no read was
+/// stale in this way. `reads` and `writes` are grouped by key. All reads are scanned, because one reported cycle stands for
+/// many stale reads.
 pub(super) fn longest_lag(
     parsed: &ParsedHistory<'_>,
     versions: &Versions,

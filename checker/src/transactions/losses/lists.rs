@@ -10,8 +10,8 @@ use crate::transactions::versions::lists::Lists;
 /// The number of elements at the end of a list that are searched for a later append.
 const TAIL: usize = 16;
 
-/// Collects the evidence that an append disappeared. `reads` are the acknowledged reads of its key. Returns `None`
-/// unless they show that it is gone.
+/// Collects the evidence that the append `write` disappeared. `reads` are the acknowledged reads of its key, in invocation
+/// order. Returns `None` unless one of them began after it was last known to exist, and certainly lacks it.
 pub(super) fn missing(
     parsed: &ParsedHistory<'_>,
     lists: &Lists,

@@ -62,7 +62,8 @@ impl<'r> Register<'r> {
         register
     }
 
-    /// The writes that disappeared, from the last to the first.
+    /// The writes to this register that disappeared, from the last to the first. Adds to `doubts` the acknowledged writes that
+    /// a read missed without proving a loss.
     pub(super) fn missing(&self, doubts: &mut Doubts) -> Vec<Missing> {
         let mut found = Vec::new();
         // The earliest event by which a later write that was not lost had taken effect.
@@ -129,8 +130,9 @@ impl<'r> Register<'r> {
         Some(missing)
     }
 
-    /// Whether the last reads of the key all miss this write, and no write was acknowledged after the last of them
-    /// began. `later` are the reads that began after the write was last known to exist.
+    /// Whether the last `Persistence::RESPONSES` reads of the key are by different transactions and all miss this write, and no
+    /// write was acknowledged after the last of them began. `later` are the reads that began after the write was last known to
+    /// exist.
     fn closing_reads_miss(&self, write: u32, later: &[u32]) -> bool {
         let closing = &later[later.len().saturating_sub(Persistence::RESPONSES)..];
         let began = closing.last().map(|&read| read_start(self.parsed, read));
@@ -166,8 +168,8 @@ impl<'r> Register<'r> {
         self.sightings.of(write).first.filter(|_| outcome == Outcome::Info && !self.read(read).seen.is_null())
     }
 
-    /// The event by which a read's value had certainly been written. The initial state gives `None`, which sorts before
-    /// all events.
+    /// The event by which a read's value had certainly been written, or `Some(NONE)` if none is known. The initial state gives
+    /// `None`, which sorts before all events.
     fn written_by(&self, read: u32) -> Option<u32> {
         match self.confirmation(read) {
             Some(first) => read_end(self.parsed, first),
@@ -206,7 +208,8 @@ impl<'r> Register<'r> {
     }
 }
 
-/// The value that a write replaced, if its transaction read one.
+/// The value that a write replaced, if its transaction read the key first. `None` also if that is the written value itself, or
+/// a null that need not be the initial state.
 fn replaced(parsed: &ParsedHistory<'_>, order: &Registers, write: u32) -> Option<Atom> {
     let write = parsed.writes[write as usize];
     let seen = parsed.reads.get(write.after as usize)?.seen;
@@ -238,8 +241,8 @@ pub(crate) fn completions(parsed: &ParsedHistory<'_>) -> Vec<(u32, u32, u32)> {
     writes
 }
 
-/// The reads of registers that returned a value although a later write had completed before the read began. Each is a pair of
-/// the reader's transaction and the key.
+/// The reads of registers that returned a value although a write, invoked after that value was acknowledged, had completed
+/// before the read began. Each is a pair of the reader's transaction and the key. Skips keys whose reads are ambiguous.
 pub(crate) fn stale_reads(parsed: &ParsedHistory<'_>, registers: &Registers) -> Vec<(u32, u32)> {
     let writes = completions(parsed);
     let mut stale = Vec::new();

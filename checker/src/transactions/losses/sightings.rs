@@ -25,7 +25,8 @@ pub(crate) struct Missing {
     pub(crate) older: Option<u32>,
     /// If the write `older` is indeterminate, the read which proves that it took effect.
     pub(crate) older_seen: Option<u32>,
-    /// A later write that took its place.
+    /// A later write that superseded it: one that replaced the older value of a register, or a later append in the list that
+    /// `read` returned.
     pub(crate) successor: Option<u32>,
     /// The number of reads of the key that began after `since`, or 1 if only `read` is known to have missed the write.
     pub(crate) later_reads: usize,
@@ -86,8 +87,8 @@ impl Sightings {
         self.0[write as usize]
     }
 
-    /// Records that a read from event `began` to `ended` included a write among the omitted elements of an abbreviated
-    /// list.
+    /// Extends the time during which `write` was seen: a read from event `began` to `ended` included it among the omitted
+    /// elements of an abbreviated list. A write that no read returned stays unseen.
     pub(super) fn prolong(&mut self, write: u32, began: u32, ended: u32) {
         let sighting = &mut self.0[write as usize];
         sighting.until = sighting.until.map(|until| until.max(ended));
@@ -120,9 +121,9 @@ impl Sightings {
         }
     }
 
-    /// Returns the record of the first read that began after the write was last known to exist, and all such reads.
-    /// `None` if there is no such read, or if neither an acknowledgement nor an acknowledged read shows that the write
-    /// existed.
+    /// Returns the initial record of `write` as missed by the first of `reads` that began after it was last known to exist, and
+    /// all such reads. `reads` are the acknowledged reads of its key, in invocation order. `None` if there is no such read, or
+    /// if neither an acknowledgement nor an acknowledged read shows that the write existed.
     pub(super) fn first_miss<'r>(
         &self,
         parsed: &ParsedHistory<'_>,
@@ -141,7 +142,8 @@ impl Sightings {
         Some((Missing { since, later_reads: later.len(), ..missing }, later))
     }
 
-    /// Whether a write and all reads of it began before this read completed, so that a crash may lie between them.
+    /// Whether `read` was acknowledged, and `write` and all reads of it began before that, so that a crash may lie between
+    /// them.
     pub(super) fn may_precede(&self, parsed: &ParsedHistory<'_>, write: u32, read: u32) -> bool {
         read_end(parsed, read) > Some(write_start(parsed, write).max(self.of(write).began))
     }
@@ -159,12 +161,13 @@ pub(super) fn read_end(parsed: &ParsedHistory<'_>, read: u32) -> Option<u32> {
     parsed.acknowledged(parsed.reads[read as usize].by)
 }
 
-/// Those of a key's reads that began after an event.
+/// Those of `reads`, which must be in invocation order, that began after `event`.
 pub(super) fn reads_after<'r>(parsed: &ParsedHistory<'_>, reads: &'r [u32], event: u32) -> &'r [u32] {
     &reads[reads.partition_point(|&read| read_start(parsed, read) <= event)..]
 }
 
-/// The number of transactions that issued these reads of one key, capped at the number that [`Persistence`] needs.
+/// The number of transactions that issued these reads of one key, capped at `Persistence::RESPONSES`, the number of misses
+/// that shows a loss.
 pub(super) fn responses(parsed: &ParsedHistory<'_>, reads: &[u32]) -> usize {
     let by_transaction =
         reads.chunk_by(|&one, &next| parsed.reads[one as usize].by == parsed.reads[next as usize].by);

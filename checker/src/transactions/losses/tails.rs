@@ -15,7 +15,8 @@ use crate::transactions::observations::{ParsedHistory, Write};
 /// and this many after, are considered as its predecessor.
 const RIVALS: usize = 8;
 
-/// Counts a read of a list's tail as a sighting of the elements before that tail.
+/// Extends the `sightings` of the appends to the list `key`: each of its acknowledged `reads` also counts as having seen the
+/// omitted elements that may precede its tail.
 pub(super) fn add_sightings(parsed: &ParsedHistory<'_>, key: u32, reads: &[u32], sightings: &mut Sightings) {
     let tails = Tails::new(parsed, reads);
     let mut spans: Vec<Span> = tails.elements.iter().map(|element| element.last).collect();
@@ -98,7 +99,9 @@ impl Tails {
         Self { elements, numbers, sorted }
     }
 
-    /// The nearest elements that may precede this one in its list. After a loss, a position has several.
+    /// The indexes of the elements that may most closely precede `element` in its list: those that reads show directly before
+    /// it, or else the one that its transaction appended it to, or else the plausible ones at the nearest lower position that
+    /// was read. After a loss, a position has several.
     fn predecessors(&self, parsed: &ParsedHistory<'_>, key: u32, element: &Element) -> Vec<usize> {
         if !element.previous.is_empty() {
             return element.previous.clone();
@@ -124,7 +127,8 @@ impl Tails {
         if possible.is_empty() { near.to_vec() } else { possible }
     }
 
-    /// The last element of the list that an element's own transaction read before it appended.
+    /// The index of the element to which `element` was appended: the last of the list that its own transaction had read. `None`
+    /// unless that read ends directly before `element`.
     fn appended_to(&self, parsed: &ParsedHistory<'_>, key: u32, element: &Element) -> Option<usize> {
         let read = parsed.reads.get(append_of(parsed, key, element)?.after as usize)?;
         if read.length() != element.place as usize {

@@ -25,7 +25,7 @@ pub(crate) struct Atoms {
 impl Atom {
     pub(crate) const NULL: Self = Self(u32::MAX);
 
-    /// An index for tables of small integers. Any other value has an index of at least 2³¹.
+    /// The atom as an index into a table of small integers: the integer itself. Any other value gives at least 2³¹.
     pub(crate) fn place(self) -> usize {
         self.0 as usize
     }
@@ -54,7 +54,7 @@ impl Atoms {
         }
     }
 
-    /// The atom of a value in a packed step.
+    /// Interns a value of a packed step, and returns its atom.
     #[inline]
     pub(crate) fn of_scalar(&mut self, scalar: Scalar<'_>) -> Atom {
         match scalar {

@@ -18,7 +18,7 @@ pub(crate) struct Selection {
 }
 
 impl Selection {
-    /// All but the marked reads and writes.
+    /// A selection of all reads and writes except the marked ones, each under its own key.
     pub(crate) fn without(parsed: &ParsedHistory<'_>, reads: &[bool], writes: &[bool]) -> Self {
         let all_reads = (0_u32..).zip(parsed.reads.iter().map(|read| read.key));
         let all_writes = (0_u32..).zip(parsed.writes.iter().map(|write| write.key));
@@ -37,7 +37,7 @@ impl Selection {
 }
 
 impl ParsedHistory<'_> {
-    /// The writes of other transactions that a read returned, each with its position in the list.
+    /// The index of each write by another transaction that `read` returned, with its position in the list (0 for a register).
     pub(crate) fn returned<'r>(&'r self, read: &'r Read) -> impl Iterator<Item = (u32, u32)> {
         let values = match self.objects {
             Objects::Lists => self.elements(read),
@@ -60,19 +60,21 @@ impl ParsedHistory<'_> {
             && self.odd.binary_search_by_key(&write.by, |odd| odd.by).is_err()
     }
 
-    /// Whether a read depends on one of the marked writes: another transaction's, or a later one of its own.
+    /// Whether `read` returned the value of one of the marked `writes`. In a list, the reader's own earlier appends do not
+    /// count.
     pub(crate) fn depends_on(&self, read: &Read, writes: &[bool]) -> bool {
         let values =
             if self.objects == Objects::Lists { self.others(read) } else { std::slice::from_ref(&read.seen) };
         values.iter().any(|&value| self.writer(read.key, value).is_some_and(|write| writes[write as usize]))
     }
 
-    /// The key of which this one is a copy, or else itself.
+    /// The original key, if `key` is a copy made by `Selection::copy`, or else `key` itself.
     pub(crate) fn original(&self, key: u32) -> u32 {
         self.originals.get(key as usize).copied().unwrap_or(key)
     }
 
-    /// Keeps only the selected reads and writes. Transactions, keys and values keep their numbers.
+    /// Keeps only the selected reads and writes, each under its selected key, and renumbers them. Transactions, keys and values
+    /// keep their numbers. A removed read or write still counts as an access to its key, for real-time order per item.
     pub(crate) fn select(&mut self, selection: Selection) {
         let Selection { mut reads, mut writes, originals } = selection;
         reads.sort_unstable();

@@ -20,7 +20,7 @@ pub(crate) const LAST: &str = "last";
 /// The exclusive upper bound on the length of an abbreviated list.
 const LONGEST: u64 = 1 << 30;
 
-/// What the transactions work on.
+/// The kind of object that a history's transactions read and write, which determines the model.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Objects {
     /// Lists to which elements are appended: a read shows the order of all appends before it.
@@ -50,7 +50,7 @@ pub(crate) enum Operand<'h> {
 }
 
 impl Objects {
-    /// The name of the model.
+    /// The name of the model for these objects: `list-append` or `rw-register`.
     #[must_use]
     pub fn model(self) -> &'static str {
         match self {
@@ -75,7 +75,8 @@ impl Objects {
         }
     }
 
-    /// Calls `take` on each step of a transaction. `None` if a step is malformed or `take` rejects it.
+    /// Calls `take` on each step of the transaction `steps`, in order. Stops and returns `None` if a step is malformed for
+    /// these objects or `take` returns `None`.
     pub(crate) fn each<'h>(
         self,
         steps: &'h LazyValue,
@@ -132,7 +133,8 @@ impl Operand<'_> {
         }
     }
 
-    /// Fills `list` with the returned elements, and returns the number of omitted elements before them.
+    /// Replaces the contents of `list` with the interned elements that a read returned, and returns the number of omitted
+    /// elements before them. Null is an empty list.
     pub(crate) fn list(self, atoms: &mut Atoms, list: &mut Vec<Atom>) -> u32 {
         list.clear();
         match self {
@@ -149,7 +151,7 @@ impl Operand<'_> {
     }
 }
 
-/// The returned elements of a list. Null is an empty list.
+/// The elements of a JSON list, or the last elements of an abbreviated one. Empty for null or any other value.
 pub(crate) fn elements(value: &Value) -> &[Value] {
     value.get(LAST).unwrap_or(value).as_array().map_or(&[], Vec::as_slice)
 }

@@ -24,7 +24,7 @@ use crate::sensitivity::{Sensitivity, SensitivityPlan};
 
 static NOTHING: Value = Value::Null;
 
-/// A transaction with mutated reads.
+/// One mutation: the transaction with index `at` reads wrong values.
 #[derive(Debug, Clone)]
 struct Fault<'h> {
     at: usize,
@@ -86,7 +86,7 @@ impl<'h> Registers<'h> {
         Some((written.before?, written.by))
     }
 
-    /// Adds the possible faults of one transaction.
+    /// Adds to `candidates` the mutations that can be applied to the reads of the transaction with index `at`.
     fn add_candidates(
         &self,
         operations: &[Operation<'h>],
@@ -138,7 +138,8 @@ impl<'h> Registers<'h> {
         }
     }
 
-    /// The history of the affected registers, with the fault injected.
+    /// The mutant for `fault`: the events of the transactions on the affected registers, reduced to their steps on those
+    /// registers, with the wrong values put into the faulty transaction's reads.
     fn copy(&self, operations: &[Operation<'h>], fault: &Fault<'h>) -> Vec<Event> {
         let users = fault.concerned.iter().filter_map(|key| self.users.get(*key));
         let mut concerned: Vec<usize> = users.flatten().copied().collect();

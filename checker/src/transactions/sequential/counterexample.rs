@@ -22,7 +22,7 @@ use crate::linearizability::register::object::{Action, Object};
 use crate::specification::register::Need;
 use crate::verdict::Budget;
 
-/// The most writes that a finding shows beside its proof.
+/// The most writes that a finding lists as context, in addition to the operations of its counterexample.
 const CONTEXT: usize = 8;
 
 /// A `nonsequential` finding for the steps at the indexes `places`, neither minimised nor given a specific name.
@@ -43,8 +43,9 @@ fn common_key(steps: &Steps, places: &[u32]) -> Option<usize> {
     keys.all(|key| key == first).then_some(first)
 }
 
-/// Minimises the contradiction `core` and returns its finding. Of its steps with a precondition, the last to complete
-/// loses that precondition in `steps`, so that the next search can find a different violation.
+/// Minimises `core`, the indexes of steps that have no order, and returns its finding, with a specific name if one fits.
+/// Deducts the work from `budget`. Of the minimised steps with a precondition, the last to complete loses that precondition in
+/// `steps`, so that the next search can find a different violation.
 pub(super) fn exclude(
     objects: &[Object<'_>],
     steps: &mut Steps,
@@ -75,7 +76,8 @@ pub(super) fn exclude(
     finding
 }
 
-/// Removes ever smaller runs of members while the rest has no order. Also returns whether each one left is necessary.
+/// Minimises a counterexample, by removing ever smaller runs of consecutive `members` while the rest has no order. Returns the
+/// remaining members, and whether each was shown to be necessary before `budget` ran out.
 fn minimised(
     steps: &Steps,
     writers: &Writers,
@@ -127,7 +129,8 @@ fn name(
     }
 }
 
-/// The name of a response that no write can explain.
+/// The anomaly name for a counterexample of a single step, which no write can explain: a wrong outcome of a condition, an
+/// aborted read or a phantom value. `None` if the step needs null, or the value that it writes itself.
 fn name_of_one(object: &Object<'_>, step: &Step) -> Option<&'static str> {
     let Need::Is(value) = step.need else {
         let is_accepted = object.entries[step.entry].action.wrote().is_some();

@@ -22,7 +22,7 @@ use crate::transactions::inference::clauses::{Clauses, Literal};
 use crate::transactions::inference::dag::Dag;
 use crate::verdict::Budget;
 
-/// The initial state, as a source.
+/// The pseudo-index that stands for the initial state as a step's source.
 const INITIAL: u32 = u32::MAX;
 
 /// The budget charged for setting up the solver, per operation.
@@ -35,8 +35,9 @@ pub(super) enum Answer {
     Unknown,
 }
 
-/// Searches for an order, and deducts the work done from `budget`. The `steps` of each process must be in process
-/// order.
+/// Searches for an order of `steps` in which each precondition holds, given the `initial` value of each key. Returns that one
+/// exists, or steps that contradict each other, or `Unknown` if `budget` runs out. Deducts the work done from `budget`. The
+/// `steps` of each process must be in process order.
 pub(super) fn solve(steps: &[Step], initial: &[Symbol], budget: &mut Budget) -> Answer {
     budget.steps = budget.steps.saturating_sub(SET_UP * steps.len() as u64);
     let mut solver = Solver {
@@ -278,7 +279,7 @@ impl Solver<'_> {
         self.choices[&step].clone()
     }
 
-    /// The literal that says that `earlier` precedes `later`.
+    /// The literal that says that the node `earlier` precedes the node `later`. Creates its variable on first use.
     fn precedes(&mut self, earlier: u32, later: u32) -> Literal {
         let (low, high) = (earlier.min(later), earlier.max(later));
         let literal = *self.precedences.entry((low, high)).or_insert_with(|| {
@@ -288,7 +289,8 @@ impl Solver<'_> {
         literal + u32::from(earlier != low)
     }
 
-    /// Inserts the edge of a literal. If it closes a cycle, the error is the clause that rules the cycle out.
+    /// Inserts the edge of a literal that orders two nodes, and undoes the execution as far as nodes moved. Does nothing for a
+    /// literal that chooses a source. If the edge closes a cycle, the error is the clause that rules the cycle out.
     fn insert(&mut self, literal: Literal) -> Result<(), u32> {
         let Some((from, to)) = self.meanings[literal as usize] else { return Ok(()) };
         let mut moved = Vec::new();

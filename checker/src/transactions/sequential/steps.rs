@@ -32,7 +32,7 @@ impl Step {
     }
 }
 
-/// The steps of a history.
+/// The steps of all registers of a history, and the registers' initial values.
 pub(super) struct Steps {
     /// In order of invocation.
     pub(super) all: Vec<Step>,

@@ -8,7 +8,7 @@
 
 use crate::transactions::graph::{Edges, Relation};
 
-/// The groups of all keys.
+/// Each key's group, with the joints that reach each prefix and each suffix of it.
 pub(crate) struct GroupEdges {
     /// The offset of each key's members, followed by the total number of members.
     starts: Vec<u32>,
@@ -19,8 +19,8 @@ pub(crate) struct GroupEdges {
     from: Vec<u32>,
 }
 
-/// Adds the joints for each key's group. `pairs` holds a key and a member each, and must be sorted and without
-/// duplicates.
+/// Adds the joints for each key's group to `edges`, and returns them. `keys` is the number of keys. `pairs` holds a key and a
+/// member each, and must be sorted and without duplicates.
 pub(crate) fn join_groups(keys: usize, pairs: &[(u32, u32)], edges: &mut Edges) -> GroupEdges {
     let mut starts = vec![0_u32; keys + 1];
     for &(key, _) in pairs {

@@ -86,7 +86,9 @@ impl Lists {
         lists
     }
 
-    /// Finds a read for each position of the lists with abbreviated reads. Linear in the size of those.
+    /// For each list with abbreviated reads, records the first read that covers each position, and whether some position is in
+    /// none. Adds reads that disagree at a position to `odd`, which leaves their key without a version order. Linear in the
+    /// size of those reads.
     fn piece_together(&mut self, parsed: &ParsedHistory<'_>, odd: &mut Vec<DirectAnomaly>) {
         for (read, at) in parsed.reads.iter().zip(0..) {
             if !parsed.partial.contains(&read.key) {
@@ -109,7 +111,8 @@ impl Lists {
         self.gaps = self.pieces.iter().filter_map(has_gaps).collect();
     }
 
-    /// A read that covers a position of a key, or [`NONE`].
+    /// The index of a read that covers position `place` of the list `key`, or [`NONE`]. If no read of it is abbreviated, that
+    /// is its longest read, whatever the position.
     pub(crate) fn shown_by(&self, key: u32, place: u32) -> u32 {
         match self.pieces.get(&key) {
             Some(pieces) => pieces.get(place as usize).copied().unwrap_or(NONE),
@@ -117,7 +120,8 @@ impl Lists {
         }
     }
 
-    /// Takes the versions of a key from its longest read, or from its abbreviated reads.
+    /// Records the version order of `key` from its longest read, or from its abbreviated reads. Adds its phantom, duplicate and
+    /// aborted elements to `odd`. Keys must be passed in ascending order.
     fn enlist(&mut self, parsed: &ParsedHistory<'_>, key: u32, odd: &mut Vec<DirectAnomaly>) {
         let longest = self.longest[key as usize];
         if longest == NONE {
@@ -161,7 +165,9 @@ impl Lists {
         DirectAnomaly::Duplicate { write, read, place, earlier: self.shown_by(key, first), first }
     }
 
-    /// Compares every read with the longest one of its key.
+    /// Compares every read with the longest one of its key. Adds to `odd` the reads that are not a prefix of it, which leaves
+    /// the key without a version order, those that repeat their own append, and those that end amid another transaction's
+    /// appends.
     fn compare(&mut self, parsed: &ParsedHistory<'_>, odd: &mut Vec<DirectAnomaly>) {
         for (read, at) in parsed.reads.iter().zip(0..) {
             let longest = self.longest[read.key as usize];
@@ -241,17 +247,17 @@ impl Lists {
         &self.order[self.starts[key as usize] as usize..self.starts[key as usize + 1] as usize]
     }
 
-    /// The writes that were read.
+    /// The indexes of the appends that have a position in some key's version order, because a read returned them.
     pub(crate) fn shown(&self) -> impl Iterator<Item = u32> {
         self.order.iter().copied().filter(|&write| write != NONE)
     }
 
-    /// Whether a write that was never read may precede some that were.
+    /// Whether no read returned `write`, and the list `key` has positions that no read covers, so that the write may be at one.
     pub(crate) fn may_be_unseen(&self, key: u32, write: u32) -> bool {
         self.place(write) == NONE && self.gaps.contains(&key)
     }
 
-    /// The first key whose reads agree but leave some position uncovered.
+    /// The lowest key whose reads agree but leave some position uncovered.
     pub(crate) fn gap(&self) -> Option<u32> {
         self.gaps.iter().copied().filter(|&key| self.is_clear(key)).min()
     }
@@ -322,7 +328,8 @@ impl Lists {
         newest
     }
 
-    /// Adds the dependencies. Each version needs an edge only to the next one, since the others follow transitively.
+    /// Adds to `edges` the write-write, write-read and read-write dependencies of the keys that have a version order. Each
+    /// version needs an edge only to the next one, since the others follow transitively.
     pub(crate) fn relate(&self, parsed: &ParsedHistory<'_>, happened: &[bool], edges: &mut Edges) {
         let by = |write: u32| parsed.writes[write as usize].by;
         for key in (0..parsed.keys.len() as u32).filter(|&key| self.is_clear(key)) {
@@ -357,7 +364,8 @@ impl Lists {
         }
     }
 
-    /// The key and transaction of each committed append that was never read, sorted.
+    /// The key and transaction of each committed append that was never read, sorted and without duplicates. Skips keys without
+    /// a version order, and those with positions that no read covers.
     fn unread(&self, parsed: &ParsedHistory<'_>, happened: &[bool]) -> Vec<(u32, u32)> {
         let is_unread = |(write, at): &(&Write, usize)| {
             self.places[*at] == NONE

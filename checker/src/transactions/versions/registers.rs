@@ -115,7 +115,7 @@ impl Registers {
         }
     }
 
-    /// The writes that were read.
+    /// The index of the write that each read returned, with repeats. Reads of null or of an unknown value are skipped.
     pub(crate) fn shown(&self) -> impl Iterator<Item = u32> {
         self.shown.iter().copied().filter(|&write| write != NONE)
     }
@@ -135,7 +135,8 @@ impl Registers {
         !self.emptied[key as usize]
     }
 
-    /// The writers of the last `count` known versions of each wanted key.
+    /// The transactions that wrote the last `count` known versions of each key that is true in `is_wanted`. It starts at the
+    /// last committed write that nothing replaced, and follows the versions that each writer read.
     pub(crate) fn newest(&self, parsed: &ParsedHistory<'_>, is_wanted: &[bool], count: usize) -> Vec<u32> {
         let mut last = vec![NONE; is_wanted.len()];
         for (write, at) in parsed.writes.iter().zip(0..) {
@@ -196,12 +197,14 @@ impl Registers {
         writers
     }
 
-    /// Whether the version order is total once every write has a position, so that every violation is a cycle.
+    /// Whether no two writes replaced one version, null was never written, and no value was written twice. The version order is
+    /// then total once every write has a position, so that every violation is a cycle.
     pub(crate) fn are_in_order(&self) -> bool {
         !self.forked && !self.emptied.contains(&true) && !self.unclear.contains(&true)
     }
 
-    /// The number of blind writes to keys with other writes, whose positions are unknown.
+    /// The number of committed blind writes (made without reading the key first) to keys that other committed transactions also
+    /// wrote. Their positions in the version order are unknown. Only a transaction's last write to a key counts.
     pub(crate) fn unplaced(&self, parsed: &ParsedHistory<'_>, happened: &[bool]) -> usize {
         let writes = || parsed.writes.iter().filter(|write| write.is_last && happened[write.by as usize]);
         let mut count = vec![0_u32; parsed.keys.len()];
