@@ -115,13 +115,13 @@ impl Conflict {
 /// let write = |value| RegisterOp { need: Need::Any, set: Some(value) };
 /// let read = |value| RegisterOp { need: Need::Is(value), set: None };
 /// let job = |op, call: u32, ret: u32| Job { op, call: call.into(), ret: ret.into(), must: true };
-/// let places = |jobs: Vec<JobId>| jobs.into_iter().map(usize::from).collect::<Vec<_>>();
+/// let indexes = |jobs: Vec<JobId>| jobs.into_iter().map(usize::from).collect::<Vec<_>>();
 /// // 1 is written, then 2 is, then somebody reads 1.
 /// let jobs = [job(write(1), 1, 2), job(write(2), 3, 4), job(read(1), 5, 6)];
 /// let Answer::Linearizable { order } = linearize(&jobs[..2], 3, limits) else { panic!() };
-/// assert_eq!(places(order), [0, 1]);
+/// assert_eq!(indexes(order), [0, 1]);
 /// let Answer::Not(conflict) = linearize(&jobs, 3, limits) else { panic!() };
-/// assert_eq!(places(conflict.suspects), [0, 1, 2]);
+/// assert_eq!(indexes(conflict.suspects), [0, 1, 2]);
 /// ```
 #[must_use]
 pub fn linearize(jobs: &[Job<RegisterOp>], values: usize, limits: Limits) -> Answer {

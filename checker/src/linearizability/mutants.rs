@@ -120,7 +120,7 @@ mod tests {
     #[test]
     fn a_copy_is_judged_with_the_budget_of_a_copy() {
         let mut candidates = Candidates::new();
-        (0..5).for_each(|place| candidates.add("lost-write", false, place));
+        (0..5).for_each(|index| candidates.add("lost-write", false, index));
         let events = HistoryBuilder::new().invoke(0, "add", 2).ok(0, 2).events();
         let measured =
             candidates.measure(&Frugal, &SensitivityPlan::new(1), |_: &i32| events.clone()).unwrap();

@@ -122,8 +122,8 @@ impl Item {
             return false;
         }
         let job = self.job(invocation, call, Some(completion), moment);
-        let Some(place) = self.window.called_at(call) else { return false };
-        *place = job.unwrap_or(Job { op: SILENT, call, ret: END, must: false });
+        let Some(held) = self.window.called_at(call) else { return false };
+        *held = job.unwrap_or(Job { op: SILENT, call, ret: END, must: false });
         // Check after a failed write too: its value may have been observed.
         match self.window.conflict(self.symbols.len(), LIMITS) {
             Ok(None) => {}

@@ -69,11 +69,11 @@ pub fn find<O, T: Copy + Eq + Hash>(
         });
     }
     let mut found: Option<(Moment, usize, T)> = None;
-    for (place, job) in jobs.iter().enumerate().filter(|(_, job)| job.must) {
+    for (index, job) in jobs.iter().enumerate().filter(|(_, job)| job.must) {
         shows(&job.op, &mut |thing| {
             let is_late = first.get(&thing).is_none_or(|&call| call > job.ret);
             if is_late && found.is_none_or(|(ret, ..)| job.ret < ret) {
-                found = Some((job.ret, place, thing));
+                found = Some((job.ret, index, thing));
             }
         });
     }
@@ -83,6 +83,6 @@ pub fn find<O, T: Copy + Eq + Hash>(
         brings(&job.op, &mut |brought| is_late |= brought == thing);
         is_late
     };
-    let others = (0..jobs.len()).filter(|&place| place != job && is_late(&jobs[place])).collect();
+    let others = (0..jobs.len()).filter(|&index| index != job && is_late(&jobs[index])).collect();
     Some(Unexplained { job, others, fault: None })
 }

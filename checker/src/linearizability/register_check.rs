@@ -215,10 +215,10 @@ impl CheckProgress {
     /// Searches for an order without the `ignored` kinds of observation, and charges the steps to the budget. The solution's
     /// suspects are indexes into `object.entries`.
     fn solve(&mut self, object: &Object<'_>, ignored: &[Facet], engine: Engine, limits: Limits) -> Solution {
-        let (problem, places) = Problem::without(object, ignored);
+        let (problem, origins) = Problem::without(object, ignored);
         let mut solution = problem.solve(engine, limits);
         self.budget.searched(solution.steps);
-        solution.suspects.iter_mut().for_each(|job| *job = places[*job]);
+        solution.suspects.iter_mut().for_each(|job| *job = origins[*job]);
         solution
     }
 

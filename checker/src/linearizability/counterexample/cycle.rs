@@ -83,7 +83,7 @@ impl<'b, 'h> Blocks<'b, 'h> {
 
     /// The block of a value; none if it is in no block of this certificate.
     pub(crate) fn of_value(&self, value: Symbol) -> Option<usize> {
-        self.place(value).map(|place| self.block(place))
+        self.place(value).map(|index| self.block(index))
     }
 
     /// Of the members that wrote or saw a value of this block, the one that ended first.
@@ -99,7 +99,7 @@ impl<'b, 'h> Blocks<'b, 'h> {
 
     fn members_of(&self, block: usize) -> impl Iterator<Item = usize> {
         let speaks =
-            move |&at: &usize| self.values_of(at).into_iter().any(|place| self.block(place) == block);
+            move |&at: &usize| self.values_of(at).into_iter().any(|index| self.block(index) == block);
         self.members.iter().copied().filter(speaks)
     }
 
@@ -157,8 +157,8 @@ impl<'b, 'h> Blocks<'b, 'h> {
         self.named.binary_search(&value).ok()
     }
 
-    fn block(&self, place: usize) -> usize {
-        self.of.find(place)
+    fn block(&self, index: usize) -> usize {
+        self.of.find(index)
     }
 
     /// The indexes in `named` of the values that an entry wrote or definitely saw.

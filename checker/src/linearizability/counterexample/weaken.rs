@@ -416,8 +416,8 @@ impl Timed {
                 continue;
             }
             self.settled[value as usize] = over;
-            for &place in heirs.of(value) {
-                let Entry { call, ret: Some(ret), action, .. } = object.entries[self.ended[place]] else {
+            for &index in heirs.of(value) {
+                let Entry { call, ret: Some(ret), action, .. } = object.entries[self.ended[index]] else {
                     continue;
                 };
                 if moment <= ret {

@@ -37,7 +37,7 @@ impl ConfigurationSet {
         let (layout, rows) = (self.layout, &self.rows);
         let row_at = |at: u32| &rows[at as usize * layout.stride()..][..layout.stride()];
         self.heads.reserve(|at| hash_of_key(layout, row_at(at), roles));
-        let (place, head) =
+        let (slot, head) =
             self.heads.find(hash_of_key(layout, row, roles), |at| same_key(layout, row_at(at), row, roles));
         let mut at = head.unwrap_or(NONE);
         while at != NONE {
@@ -54,7 +54,7 @@ impl ConfigurationSet {
             at = next;
         }
         let new = self.entries.len();
-        self.heads.set(place, u32::try_from(new).unwrap_or(NONE));
+        self.heads.set(slot, u32::try_from(new).unwrap_or(NONE));
         self.entries.push((head.unwrap_or(NONE), true));
         self.rows.extend_from_slice(row);
         Some(new)

@@ -39,23 +39,23 @@ impl Index {
     /// belongs and `None`.
     pub(super) fn find(&self, hash: u64, is: impl Fn(u32) -> bool) -> (usize, Option<u32>) {
         let last = self.places.len() - 1;
-        let mut place = finish(hash) & last;
+        let mut slot = finish(hash) & last;
         loop {
-            let (generation, number) = self.places[place];
+            let (generation, number) = self.places[slot];
             if generation != self.generation {
-                return (place, None);
+                return (slot, None);
             }
             if is(number) {
-                return (place, Some(number));
+                return (slot, Some(number));
             }
-            place = (place + 1) & last;
+            slot = (slot + 1) & last;
         }
     }
 
-    /// Stores a number in the slot `place`, which [`Index::find`] returned.
-    pub(super) fn set(&mut self, place: usize, number: u32) {
-        self.taken += usize::from(self.places[place].0 != self.generation);
-        self.places[place] = (self.generation, number);
+    /// Stores a number in `slot`, which [`Index::find`] returned.
+    pub(super) fn set(&mut self, slot: usize, number: u32) {
+        self.taken += usize::from(self.places[slot].0 != self.generation);
+        self.places[slot] = (self.generation, number);
     }
 
     /// Makes room for one more number, keeping a third of the slots free. Growing calls `hash_of` for every stored
@@ -69,8 +69,8 @@ impl Index {
         let old = std::mem::replace(&mut self.places, vec![(0, 0); size]);
         let generation = std::mem::replace(&mut self.generation, 1);
         for (_, number) in old.into_iter().filter(|&(taken, _)| taken == generation && generation != 0) {
-            let (place, _) = self.find(hash_of(number), |_| false);
-            self.places[place] = (1, number);
+            let (slot, _) = self.find(hash_of(number), |_| false);
+            self.places[slot] = (1, number);
         }
     }
 }

@@ -103,8 +103,8 @@ impl<'a, M: Model> States<'a, M> {
                 self.choices.push(number);
             }
         }
-        let place = |at: usize| u32::try_from(at).unwrap_or(u32::MAX);
-        Next::Choice(place(start), place(self.choices.len() - start))
+        let narrow = |at: usize| u32::try_from(at).unwrap_or(u32::MAX);
+        Next::Choice(narrow(start), narrow(self.choices.len() - start))
     }
 
     /// The number of the successor state with index `at` in `next`, if there is one.
@@ -134,13 +134,13 @@ impl<'a, M: Model> States<'a, M> {
     pub(super) fn number(&mut self, state: M::State) -> u32 {
         let states = &self.states;
         self.index.reserve(|at| FxBuildHasher.hash_one(&states[at as usize]));
-        let (place, found) =
+        let (slot, found) =
             self.index.find(FxBuildHasher.hash_one(&state), |at| states[at as usize] == state);
         if let Some(number) = found {
             return number;
         }
         let number = u32::try_from(states.len()).unwrap_or(NO_STATE);
-        self.index.set(place, number);
+        self.index.set(slot, number);
         self.bytes += self.model.bytes(&state) as u64;
         self.states.push(state);
         number

@@ -41,9 +41,9 @@ pub(super) fn insert(
         earliest.push(moment);
     }
     let mut moment = END;
-    for (place, &at) in order.iter().enumerate().rev() {
+    for (index, &at) in order.iter().enumerate().rev() {
         moment = facts.job(at).ret.min(moment);
-        latest[place] = moment;
+        latest[index] = moment;
     }
     let (draft, missed) = with_moments(jobs, &order, &earliest);
     if missed.is_empty() {
@@ -80,8 +80,8 @@ fn with_moments(jobs: &[Job<RegisterOp>], order: &[JobId], moments: &[Moment]) -
     }
     // For each position, the next one with a different state.
     let mut changes = vec![states.len(); states.len()];
-    for place in (0..states.len() - 1).rev() {
-        changes[place] = if states[place] == states[place + 1] { changes[place + 1] } else { place + 1 };
+    for index in (0..states.len() - 1).rev() {
+        changes[index] = if states[index] == states[index + 1] { changes[index + 1] } else { index + 1 };
     }
     let (mut additions, mut missed): (Vec<(usize, JobId)>, Vec<JobId>) = (Vec::new(), Vec::new());
     for (at, job) in numbered(jobs).filter(|(_, job)| is_refusal(job)) {
@@ -90,22 +90,22 @@ fn with_moments(jobs: &[Job<RegisterOp>], order: &[JobId], moments: &[Moment]) -
         // call, and before every job that takes effect after its return.
         let first = moments.partition_point(|&moment| moment < job.call);
         let last = moments.partition_point(|&moment| moment <= job.ret);
-        let place = if states[first] == value { changes[first] } else { first };
-        if place > last {
+        let index = if states[first] == value { changes[first] } else { first };
+        if index > last {
             missed.push(at);
             additions.push((first, at));
         } else {
-            additions.push((place, at));
+            additions.push((index, at));
         }
     }
-    additions.sort_unstable_by_key(|&(place, at)| (place, jobs[at.index()].call));
+    additions.sort_unstable_by_key(|&(index, at)| (index, jobs[at.index()].call));
     let mut additions = additions.into_iter().peekable();
     let mut result = Vec::with_capacity(order.len());
-    for place in 0..states.len() {
-        while let Some((_, at)) = additions.next_if(|&(before, _)| before == place) {
+    for index in 0..states.len() {
+        while let Some((_, at)) = additions.next_if(|&(before, _)| before == index) {
             result.push(at);
         }
-        result.extend(order.get(place));
+        result.extend(order.get(index));
     }
     (result, missed)
 }
@@ -125,15 +125,15 @@ fn impossible(facts: &Facts<'_>, at: JobId) -> Option<Conflict> {
     let refusal = facts.job(at);
     let Need::Not(value) = refusal.op.need else { return None };
     let fact = facts.value(value);
-    let place = fact.writer.filter(|&writer| value != ABSENT && facts.taken[writer])?;
-    let writer = facts.job(place);
+    let write = fact.writer.filter(|&writer| value != ABSENT && facts.taken[writer])?;
+    let writer = facts.job(write);
     let from = fact.first_ret.min(writer.ret);
     let seen = fact.last_call.max(writer.call);
     let replaced = fact.heir.map_or(Moment::START, |heir| facts.job(heir).call);
     if from >= refusal.call || seen.max(replaced) <= refusal.ret {
         return None;
     }
-    let mut suspects = facts.with_observer(place);
+    let mut suspects = facts.with_observer(write);
     suspects.push(at);
     if let Some(heir) = fact.heir.filter(|_| seen <= refusal.ret) {
         suspects.extend(facts.with_observer(heir));

@@ -52,14 +52,14 @@ pub(super) fn repair(facts: &Facts<'_>, draft: &[JobId], limits: Limits) -> Opti
     let mut limits = Limits { steps: limits.steps / SHARE, ..limits };
     // Once a reach covers the whole draft, a larger one would repeat the same search.
     let distinct = REACHES.partition_point(|&reach| reach < draft.len()) + 1;
-    let mut place = 0;
-    while let Some(&at) = draft.get(place) {
+    let mut index = 0;
+    while let Some(&at) = draft.get(index) {
         if repair.append(at) {
-            place += 1;
+            index += 1;
             continue;
         }
         let mut reaches = REACHES.iter().take(distinct);
-        place = reaches.find_map(|&reach| repair.around(draft, place, reach, &mut limits))?;
+        index = reaches.find_map(|&reach| repair.around(draft, index, reach, &mut limits))?;
     }
     is_order(facts.jobs, &repair.done).then_some(repair.done)
 }
@@ -85,8 +85,8 @@ impl<'f> Repair<'f> {
     fn new(facts: &'f Facts<'f>, draft: &[JobId]) -> Self {
         let mut first_ret = vec![END; draft.len() + 1];
         let mut used = IdVec::from(vec![false; facts.jobs.len()]);
-        for (place, &at) in draft.iter().enumerate().rev() {
-            first_ret[place] = first_ret[place + 1].min(facts.job(at).ret);
+        for (index, &at) in draft.iter().enumerate().rev() {
+            first_ret[index] = first_ret[index + 1].min(facts.job(at).ret);
             used[at] = true;
         }
         let (mut blind, mut conditional) = (Vec::new(), Vec::new());
@@ -116,16 +116,16 @@ impl<'f> Repair<'f> {
     /// Reorders up to `reach` jobs on each side of `draft[index]`, a violated refusal, possibly adding unused writes, and
     /// deducts the steps from `limits`. On success, extends the repaired order and returns the index in `draft` at which to
     /// continue.
-    fn around(&mut self, draft: &[JobId], place: usize, reach: usize, limits: &mut Limits) -> Option<usize> {
+    fn around(&mut self, draft: &[JobId], index: usize, reach: usize, limits: &mut Limits) -> Option<usize> {
         let from = self.done.len().saturating_sub(reach);
-        let to = (place + reach).min(draft.len());
+        let to = (index + reach).min(draft.len());
         let before = from.checked_sub(1).map_or(ABSENT, |last| self.states[last]);
         let mut after = self.states.last().copied().unwrap_or(ABSENT);
-        for &at in &draft[place..to] {
+        for &at in &draft[index..to] {
             after = self.facts.job(at).op.set.unwrap_or(after);
         }
-        let mut among: Vec<JobId> = [&self.done[from..], &draft[place..to]].concat();
-        among.extend(self.spare(&draft[place..to], self.first_ret[to]));
+        let mut among: Vec<JobId> = [&self.done[from..], &draft[index..to]].concat();
+        among.extend(self.spare(&draft[index..to], self.first_ret[to]));
         among.sort_unstable_by_key(|&at| self.facts.job(at).call);
         let goal = (to < draft.len()).then_some(after);
         let attempt = Limits { steps: limits.steps.min(reach as u64 * ATTEMPT), ..*limits };
@@ -232,8 +232,8 @@ mod tests {
         Job { op: RegisterOp { need, set }, call: call.into(), ret: ret.into(), must: ret != NEVER }
     }
 
-    fn places(places: &[usize]) -> Vec<JobId> {
-        places.iter().copied().map(JobId::new).collect()
+    fn places(indexes: &[usize]) -> Vec<JobId> {
+        indexes.iter().copied().map(JobId::new).collect()
     }
 
     #[test]

@@ -100,8 +100,8 @@ impl Window {
     /// The job that was called at the moment `call`; `None` if there is none or it has been discarded.
     pub(crate) fn called_at(&mut self, call: Moment) -> Option<&mut Job<RegisterOp>> {
         let jobs = &mut self.jobs[self.heads..];
-        let place = jobs.binary_search_by_key(&call, |job| job.call).ok()?;
-        jobs.get_mut(place)
+        let index = jobs.binary_search_by_key(&call, |job| job.call).ok()?;
+        jobs.get_mut(index)
     }
 
     /// Returns a conflict if the jobs so far cannot be ordered; `None` if they can, or if the sweep exceeds `limits`. All

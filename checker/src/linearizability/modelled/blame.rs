@@ -40,9 +40,9 @@ impl<O: Clone + Eq> Object<'_, O> {
         let mut cause = (!cause.exclusions.is_empty()).then(|| cause.clone())?;
         cause
             .responses
-            .retain(|&place| self.examines(place) && !matches!(self.ops[place].f(), "add" | "remove"));
+            .retain(|&index| self.examines(index) && !matches!(self.ops[index].f(), "add" | "remove"));
         cause.exclusions.retain(|exclusion| match *exclusion {
-            Exclusion::Whole(place) | Exclusion::Part(place, _) => self.examines(place),
+            Exclusion::Whole(index) | Exclusion::Part(index, _) => self.examines(index),
             _ => true,
         });
         let first = Op::from(&self.ops[*cause.responses.first()?]);
@@ -56,15 +56,15 @@ impl<O: Clone + Eq> Object<'_, O> {
     /// operation.
     pub(super) fn same_until(&self, cause: &Cause<'_>) -> Option<usize> {
         let until = |exclusion: &Exclusion<'_>| match *exclusion {
-            Exclusion::Part(place, _) | Exclusion::Repetitions(place, _) => self.ops[place].ret,
-            Exclusion::Once(place) | Exclusion::Failure(place) => {
-                self.ops[place].ret.or(Some(self.ops[place].call))
+            Exclusion::Part(index, _) | Exclusion::Repetitions(index, _) => self.ops[index].ret,
+            Exclusion::Once(index) | Exclusion::Failure(index) => {
+                self.ops[index].ret.or(Some(self.ops[index].call))
             }
-            Exclusion::Whole(place) => {
+            Exclusion::Whole(index) => {
                 let is_free = self
-                    .entry_of(place)
+                    .entry_of(index)
                     .is_some_and(|at| matches!(self.entries[at].said.weak, Weak::Anytime(_)));
-                self.ops[place].ret.filter(|_| !is_free)
+                self.ops[index].ret.filter(|_| !is_free)
             }
         };
         cause.exclusions.iter().map(until).min().flatten()

@@ -105,8 +105,8 @@ fn is_too_long(suspects: &[usize], entries: usize, search: &mut Minimiser<impl P
 
 /// Returns `count` copies of a proof, each without one member. The omitted members are evenly spaced.
 fn samples(proof: &[usize], count: usize) -> impl Iterator<Item = Vec<usize>> {
-    let places = (1..=count).map(move |part| part * proof.len() / (count + 1));
-    places.map(|at| [&proof[..at], &proof[at + 1..]].concat())
+    let omitted = (1..=count).map(move |part| part * proof.len() / (count + 1));
+    omitted.map(|at| [&proof[..at], &proof[at + 1..]].concat())
 }
 
 /// Minimises the proof that ends earliest among the first `NEIGHBOURHOOD * count` entries of `order`, or returns it unminimised

@@ -23,10 +23,10 @@ use crate::verdict::{Dropped, Facet};
 pub(super) fn indeterminate(operations: &[Operation<'_>], causes: &[Cause<'_>]) -> BTreeMap<usize, Event> {
     let mut completions = BTreeMap::new();
     for exclusion in causes.iter().flat_map(|cause| &cause.exclusions) {
-        if let &Exclusion::Failure(place) = exclusion
-            && let Some(failure) = operations[place].completion
+        if let &Exclusion::Failure(index) = exclusion
+            && let Some(failure) = operations[index].completion
         {
-            completions.entry(place).or_insert_with(|| Event { kind: EventType::Info, ..failure.clone() });
+            completions.entry(index).or_insert_with(|| Event { kind: EventType::Info, ..failure.clone() });
         }
     }
     completions
@@ -52,16 +52,16 @@ impl<'c, O: Clone + Eq> Remainder<'c, O> {
     pub(super) fn exclude(&mut self, cause: &'c Cause<'c>, original: &Object<'_, O>) -> Vec<Dropped> {
         let mut dropped: BTreeMap<usize, Dropped> = BTreeMap::new();
         for exclusion in &cause.exclusions {
-            let (place, facet) = match *exclusion {
-                Exclusion::Failure(place) | Exclusion::Once(place) => (place, Facet::Acknowledgements),
-                Exclusion::Part(place, _) | Exclusion::Repetitions(place, _) => (place, Facet::Reads),
-                Exclusion::Whole(place) => match original.entry_of(place) {
-                    Some(at) => (place, original.entries[at].said.facet()),
+            let (index, facet) = match *exclusion {
+                Exclusion::Failure(index) | Exclusion::Once(index) => (index, Facet::Acknowledgements),
+                Exclusion::Part(index, _) | Exclusion::Repetitions(index, _) => (index, Facet::Reads),
+                Exclusion::Whole(index) => match original.entry_of(index) {
+                    Some(at) => (index, original.entries[at].said.facet()),
                     None => continue,
                 },
             };
-            let whole = Dropped::whole(Some(original.ops[place].index), facet);
-            let own = dropped.entry(place).or_insert(whole);
+            let whole = Dropped::whole(Some(original.ops[index].index), facet);
+            let own = dropped.entry(index).or_insert(whole);
             if let Exclusion::Part(_, part) = *exclusion {
                 own.about.push(part.clone());
             }
@@ -74,12 +74,12 @@ impl<'c, O: Clone + Eq> Remainder<'c, O> {
     pub(super) fn object<V: Vocabulary<Op = O>>(&mut self, check: &Modelled<V>) -> &mut Object<'c, O> {
         let mut rewritten = None::<Vec<Operation<'c>>>;
         for &exclusion in &self.exclusions[self.applied..] {
-            let (place, completion) = match exclusion {
-                Exclusion::Failure(place) => (*place, self.completions.get(place)),
-                Exclusion::Repetitions(place, completion) => (*place, Some(&**completion)),
+            let (index, completion) = match exclusion {
+                Exclusion::Failure(index) => (*index, self.completions.get(index)),
+                Exclusion::Repetitions(index, completion) => (*index, Some(&**completion)),
                 _ => continue,
             };
-            rewritten.get_or_insert_with(|| self.object.ops.clone())[place].completion = completion;
+            rewritten.get_or_insert_with(|| self.object.ops.clone())[index].completion = completion;
         }
         // Rebuild the whole object, because one changed completion can change how other operations are weakened.
         if let Some(Ok(object)) = rewritten.map(|operations| check.object(self.object.key, operations)) {
@@ -100,16 +100,16 @@ fn apply<V: Vocabulary>(vocabulary: &V, object: &mut Object<'_, V::Op>, exclusio
         (BTreeSet::new(), BTreeMap::<usize, Vec<Symbol>>::new(), Vec::new());
     for exclusion in exclusions {
         match **exclusion {
-            Exclusion::Whole(place) | Exclusion::Failure(place) => _ = whole.insert(place),
-            Exclusion::Part(place, part) => parts.entry(place).or_default().extend(symbols.get(&part.into())),
-            Exclusion::Once(place) => {
-                again.extend(object.entry_of(place).and_then(|at| object.entries[at].repeated(&object.ops)));
+            Exclusion::Whole(index) | Exclusion::Failure(index) => _ = whole.insert(index),
+            Exclusion::Part(index, part) => parts.entry(index).or_default().extend(symbols.get(&part.into())),
+            Exclusion::Once(index) => {
+                again.extend(object.entry_of(index).and_then(|at| object.entries[at].repeated(&object.ops)));
             }
             Exclusion::Repetitions(..) => {}
         }
     }
-    for (place, parts) in parts {
-        if let Some(at) = object.entry_of(place) {
+    for (index, parts) in parts {
+        if let Some(at) = object.entry_of(index) {
             let said = &mut object.entries[at].said;
             said.op = vocabulary.without(&said.op, &parts);
         }
@@ -123,16 +123,16 @@ fn apply<V: Vocabulary>(vocabulary: &V, object: &mut Object<'_, V::Op>, exclusio
 
 impl<O: Clone + Eq> Object<'_, O> {
     /// The index in `entries` of the operation `ops[index]`, if it has an entry.
-    pub(super) fn entry_of(&self, place: usize) -> Option<usize> {
-        let at = self.entries.partition_point(|entry| entry.op < place);
-        self.entries.get(at).filter(|entry| entry.op == place).map(|_| at)
+    pub(super) fn entry_of(&self, index: usize) -> Option<usize> {
+        let at = self.entries.partition_point(|entry| entry.op < index);
+        self.entries.get(at).filter(|entry| entry.op == index).map(|_| at)
     }
 
     /// Whether this check examines the response of `ops[index]`: it has an entry, is `ok`, and is not eventually consistent.
-    pub(super) fn examines(&self, place: usize) -> bool {
-        self.entry_of(place).is_some()
-            && self.ops[place].outcome() == Outcome::Ok
-            && !self.ops[place].is_eventual()
+    pub(super) fn examines(&self, index: usize) -> bool {
+        self.entry_of(index).is_some()
+            && self.ops[index].outcome() == Outcome::Ok
+            && !self.ops[index].is_eventual()
     }
 
     /// Permanently weakens the entries for which `is_aside` holds. Read-only ones are removed, which shifts the indices

@@ -163,7 +163,7 @@ fn are_two_holders(proof: &[&Operation<'_>]) -> bool {
 /// while either held the lock. Otherwise, both proofs must contain a rejected operation, and agree in all other
 /// operations.
 pub(super) fn is_same_lock_fault(operations: &[Operation<'_>], earlier: &[usize], proof: &[usize]) -> bool {
-    let holders: Vec<&Operation<'_>> = earlier.iter().map(|&place| &operations[place]).collect();
+    let holders: Vec<&Operation<'_>> = earlier.iter().map(|&index| &operations[index]).collect();
     if !are_two_holders(&holders) {
         let cause = cause_of_rejection(operations, earlier);
         return cause.is_some() && cause == cause_of_rejection(operations, proof);
@@ -171,20 +171,20 @@ pub(super) fn is_same_lock_fault(operations: &[Operation<'_>], earlier: &[usize]
 
     // From the later acquire to the later release, either holder explains a rejection.
     let releases = [earlier[0], earlier[1]].map(|acquire| release_of(operations, acquire));
-    let ends = releases.map(|release| release.and_then(|place| operations[place].ret).unwrap_or(usize::MAX));
+    let ends = releases.map(|release| release.and_then(|index| operations[index].ret).unwrap_or(usize::MAX));
     let held_from = holders[0].call.max(holders[1].call);
     let held_until = ends[0].max(ends[1]);
 
-    let others = proof.iter().filter(|&&place| !earlier.contains(&place) && !releases.contains(&Some(place)));
+    let others = proof.iter().filter(|&&index| !earlier.contains(&index) && !releases.contains(&Some(index)));
     others
-        .map(|&place| &operations[place])
+        .map(|&index| &operations[index])
         .all(|op| op.condition_failed() && op.ret > Some(held_from) && op.call < held_until)
 }
 
 /// `proof` (indices in `operations`) without the operations whose condition failed. `None` if it has no such operation.
 fn cause_of_rejection(operations: &[Operation<'_>], proof: &[usize]) -> Option<Vec<usize>> {
     let rest: Vec<usize> =
-        proof.iter().copied().filter(|&place| !operations[place].condition_failed()).collect();
+        proof.iter().copied().filter(|&index| !operations[index].condition_failed()).collect();
     (rest.len() < proof.len()).then_some(rest)
 }
 
@@ -192,8 +192,8 @@ fn cause_of_rejection(operations: &[Operation<'_>], proof: &[usize]) -> Option<V
 /// process.
 fn release_of(operations: &[Operation<'_>], acquire: usize) -> Option<usize> {
     let holder = &operations[acquire];
-    (acquire..operations.len()).find(|&place| {
-        let op = &operations[place];
+    (acquire..operations.len()).find(|&index| {
+        let op = &operations[index];
         let is_own = match op.argument() {
             Value::Null => op.invocation.process == holder.invocation.process,
             token => Some(token) == holder.result(),

@@ -56,8 +56,8 @@ impl<'a, 'h, V: Vocabulary> LagTrial<'a, 'h, V> {
 
     /// Whether an order is found if only the reads `indexes` (indices in the object's operations) may lag. Returns false
     /// without a search if there are no such reads, or more than `FEW_READS`.
-    pub(super) fn is_explained_by(&self, places: &BTreeSet<usize>, budget: &mut ObjectBudget) -> bool {
-        let is_lagging = |&read: &usize| places.contains(&self.object.entries[read].op);
+    pub(super) fn is_explained_by(&self, indexes: &BTreeSet<usize>, budget: &mut ObjectBudget) -> bool {
+        let is_lagging = |&read: &usize| indexes.contains(&self.object.entries[read].op);
         let lagging: Vec<usize> = self.reads.iter().copied().filter(is_lagging).collect();
         (1..=FEW_READS).contains(&lagging.len())
             && self.solve(&lagging, usize::MAX, budget) == Answer::Linearizable

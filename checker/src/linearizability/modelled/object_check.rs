@@ -213,8 +213,8 @@ impl<V: Vocabulary> ObjectCheck<'_, V> {
         // A failed write that was applied can be missed like any other.
         let applied = indeterminate(&object.ops, &unwritten);
         let mut operations = object.ops.clone();
-        for (&place, completion) in &applied {
-            operations[place].completion = Some(completion);
+        for (&index, completion) in &applied {
+            operations[index].completion = Some(completion);
         }
         let mut causes = unwritten;
         causes.extend(V::OBJECT_KIND.into_iter().flat_map(|kind| causes::scan(kind, &operations)));
@@ -339,7 +339,7 @@ impl<V: Vocabulary> ObjectCheck<'_, V> {
         let mut suspects = vec![object.entry_of(cause.responses[0])?];
         let mut known = BTreeSet::from([suspects[0]]);
         suspects.extend(
-            cause.proof.iter().filter_map(|&place| object.entry_of(place)).filter(|&at| known.insert(at)),
+            cause.proof.iter().filter_map(|&index| object.entry_of(index)).filter(|&at| known.insert(at)),
         );
 
         let prove = |members: &[usize], limits: Limits| self.check.prove(&object.entries, members, limits);
@@ -393,9 +393,9 @@ impl<V: Vocabulary> ObjectCheck<'_, V> {
         let response =
             unexplained.filter(|found| found.fault.is_none() && certificate.members.contains(&found.job));
         let response = response.map(|found| object.entries[found.job].op);
-        let origin = |place| Some((place, origins.iter().find(|cause| cause.responses.contains(&place))?));
+        let origin = |index| Some((index, origins.iter().find(|cause| cause.responses.contains(&index))?));
         let mut finding = match response.and_then(origin) {
-            Some((place, cause)) if cause.responses[0] == place => {
+            Some((index, cause)) if cause.responses[0] == index => {
                 cause.finding(&object.ops, object.indexes(&certificate))
             }
             // Provenance has counted it under the first response with the same cause.

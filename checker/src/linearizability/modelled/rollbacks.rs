@@ -136,12 +136,12 @@ fn is_rolled_back(operations: &[Operation<'_>], cause: &Cause<'_>) -> bool {
         (Value::String(text), Value::String(piece)) => text.contains(piece.as_str()),
         _ => false,
     };
-    let is_other_read = |place: &usize| {
-        let read = &operations[*place];
+    let is_other_read = |index: &usize| {
+        let read = &operations[*index];
         matches!(read.f(), "read" | "get")
             && read.outcome() == Outcome::Ok
             && !read.is_eventual()
-            && cause.responses.binary_search(place).is_err()
+            && cause.responses.binary_search(index).is_err()
     };
     let seen = Moment::or_end(operations[cause.responses[0]].ret);
     let mut later = (invoked_at(operations, seen)..operations.len()).filter(is_other_read);
@@ -183,8 +183,8 @@ fn exclude_strings(
     }
     let (mut completions, mut changed) = (BTreeMap::new(), causes.to_vec());
     let completion =
-        |place: usize| operations[place].completion.unwrap_or(operations[place].invocation).clone();
-    let indeterminate = |place: usize| Event { kind: EventType::Info, ..completion(place) };
+        |index: usize| operations[index].completion.unwrap_or(operations[index].invocation).clone();
+    let indeterminate = |index: usize| Event { kind: EventType::Info, ..completion(index) };
     for cause in changed.iter_mut().filter(|cause| cause.name == ABORTED_READ) {
         let failures = cause.exclusions.iter().filter_map(|exclusion| match *exclusion {
             Exclusion::Failure(write) => Some(write),
@@ -213,8 +213,8 @@ fn exclude_strings(
         }
     }
     let mut trial = operations.to_vec();
-    for (&place, completion) in &completions {
-        trial[place].completion = Some(completion);
+    for (&index, completion) in &completions {
+        trial[index].completion = Some(completion);
     }
     if linearizable(trial) {
         causes.clone_from_slice(&changed);

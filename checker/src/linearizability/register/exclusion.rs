@@ -68,7 +68,7 @@ impl Object<'_> {
         let mut each = Vec::new();
         for &Dropped { op, facet, .. } in dropped {
             if let Some(index) = op {
-                each.extend(self.ops.binary_search_by_key(&index, |op| op.index).map(|place| (place, facet)));
+                each.extend(self.ops.binary_search_by_key(&index, |op| op.index).map(|at| (at, facet)));
             } else {
                 self.set_aside(each.drain(..));
                 *self = self.without_all(&[facet]);

@@ -39,9 +39,9 @@ impl Problem {
     pub(crate) fn without(object: &Object<'_>, ignored: &[Facet]) -> (Self, IdVec<JobId, JobId>) {
         let left = |&entry: &Entry| ignored.iter().try_fold(entry, |entry, &facet| without(entry, facet));
         let entries = numbered::<JobId, _>(&object.entries);
-        let left = entries.filter_map(|(place, entry)| Some((as_recorded(&left(entry)?), place)));
-        let (jobs, places): (_, Vec<JobId>) = left.unzip();
-        (Self::new(jobs, object.values.len()), places.into())
+        let left = entries.filter_map(|(index, entry)| Some((as_recorded(&left(entry)?), index)));
+        let (jobs, origins): (_, Vec<JobId>) = left.unzip();
+        (Self::new(jobs, object.values.len()), origins.into())
     }
 }
 
