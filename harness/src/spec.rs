@@ -149,7 +149,7 @@ pub(crate) enum Scenarios {
 }
 
 impl Faults {
-    /// The scenarios of a plan file.
+    /// The scenarios written in a plan file. `None` if the run has built-in scenarios, or none.
     pub(crate) fn script(&self) -> Option<&[Scenario]> {
         if let Some(Scenarios::Written(script)) = &self.scenarios { Some(script) } else { None }
     }
@@ -199,8 +199,8 @@ impl TestSpec {
             || (is_default && write_order::is_implied(&self.target, &self.promise))
     }
 
-    /// The input of the fault planners, for a main phase that begins at `main_start`. `spares` are the nodes that are
-    /// not members yet.
+    /// The parameters from which timed faults are planned. `main_start` is the end of the warm-up, since the start of the run.
+    /// `spares` are the nodes that are not members yet, and are left out.
     pub(crate) fn plan_request(&self, spares: &[String], main_start: Duration) -> PlanRequest {
         PlanRequest {
             seed: self.seeds.stream("nemesis"),
@@ -215,7 +215,7 @@ impl TestSpec {
         }
     }
 
-    /// The input of the scenarios, for a main phase that begins at `main_start`.
+    /// The settings with which scenarios are chosen and run. `main_start` is the end of the warm-up, since the start of the run.
     pub(crate) fn scenario_settings(&self, main_start: Duration) -> ScenarioSettings {
         let script = self.faults.script();
         let mut request = PlanRequest { nodes: self.target.founders(), ..self.plan_request(&[], main_start) };
@@ -289,12 +289,13 @@ impl TestSpec {
         self.options.min_ok.unwrap_or(options::MIN_OK_DEFAULT)
     }
 
-    /// The program's own client and model, if it has them.
+    /// The client and models that a program using growler as a library has linked in, if the run uses that client.
     pub(crate) fn linked(&self) -> Option<&Linked> {
         self.client.as_ref()?.linked()
     }
 
-    /// The user's own model, if the run tests it.
+    /// The user-defined data model that the run is checked against: that of `--workload custom`, else a linked one that has the
+    /// workload's name. `None` for a built-in model.
     pub(crate) fn custom_model(&self) -> Option<&CustomModel> {
         self.external_model.as_ref().or_else(|| self.linked()?.model_named(self.workload.name))
     }
@@ -317,7 +318,8 @@ impl TestSpec {
         secrets.with(&file.vars.secrets())
     }
 
-    /// The name of the test, such as `leader-register`. It is the first directory level below `--out`.
+    /// The name of the test, such as `leader-register`: the kind of system, the workload and any planted bugs. It is the first
+    /// directory level below `--out`.
     pub(crate) fn name(&self) -> String {
         let (system, bugs) = match &self.target {
             Target::Bundled(store) => (store.style.name(), &store.bugs[..]),

@@ -35,7 +35,7 @@ impl Access {
         Endpoints { cacert: self.cacert.clone(), aws: self.aws.clone(), ..given }
     }
 
-    /// Checks that these endpoints are allowed and valid.
+    /// Returns a usage error unless the URLs are valid DynamoDB endpoints. A remote one needs `--allow-remote`.
     pub(crate) fn check(&self, urls: Vec<String>) -> Result<(), CommandError> {
         self.endpoints(Endpoints { urls, ..Endpoints::default() }).check(self.allow_remote).usage()
     }
@@ -45,7 +45,7 @@ impl Access {
         Endpoints { urls, ..Endpoints::default() }.check_for_client(self.allow_remote).usage()
     }
 
-    /// Creates a DynamoDB client for these values of `--endpoint`, without spending caps.
+    /// Validates these values of `--endpoint`, and creates a DynamoDB client for the first endpoint, without spending caps.
     pub(crate) async fn client(&self, values: &[String]) -> Result<Client, CommandError> {
         let access = self.endpoints(Endpoints::parse(values).usage()?).with_proxy();
         access.check(self.allow_remote).usage()?;

@@ -168,7 +168,7 @@ impl AuditCommand {
         self.publish(reports)
     }
 
-    /// Reads the cluster file, if there is one, and refuses an external client.
+    /// Reads the cluster file, if there is one. An external client, wherever it is configured, is a usage error.
     fn read_cluster(&self) -> Result<Option<ClusterFile>, CommandError> {
         let cluster = self.cluster.as_deref().map(|path| ClusterFile::read(path, &[])).transpose().usage()?;
         let has_client = self.client.is_some() || crate::linked::INSTALLED.get().is_some();
@@ -189,8 +189,8 @@ impl AuditCommand {
         }
     }
 
-    /// Names the option or baseline, if any, that keeps all runs short and timed instead of letting them pursue goals. Existing
-    /// gates that use these were set up with such runs.
+    /// Names the first option or baseline, if any, that restricts the audit to short runs with faults on a timer, instead of
+    /// runs of fault scenarios. Existing CI checks that use these were set up with such runs.
     fn keeps_runs_short(&self, baseline: Option<&BaselineFile>) -> Option<&'static str> {
         let causes = [
             (self.time.is_some(), "--time"),
@@ -202,14 +202,14 @@ impl AuditCommand {
         causes.into_iter().find_map(|(applies, cause)| applies.then_some(cause))
     }
 
-    /// The cases that the `api` run must finish, if any. For a baseline update without `--time`, that run itself
-    /// decides whether to cover the whole sweep.
+    /// The test cases that the run of the `api` workload must finish: those of `--case`, else `OfUpdate` for a baseline update
+    /// without `--time`, with which that run itself decides whether to run all cases. Otherwise `None`.
     fn api_cases(&self) -> Option<ApiCases> {
         let is_whole_update = self.known.baseline_update && self.time.is_none();
         self.case.clone().map(ApiCases::Pattern).or(is_whole_update.then_some(ApiCases::OfUpdate))
     }
 
-    /// Writes the audit's files, and prints its verdict.
+    /// Writes the audit's files, prints its summary (or `audit.json`, with `--json`), and returns its verdict.
     fn publish(&self, mut reports: suite::Reports) -> Result<Verdict, CommandError> {
         let verdict = reports.publish();
         let audit = reports.audit.as_ref().context("the audit has no result").internal()?;

@@ -324,7 +324,8 @@ impl CheckCommand {
         self.model_command.is_none() && self.model.as_deref().is_none_or(|model| model == "set")
     }
 
-    /// The checks of the user's own model. None for a built-in one.
+    /// The checks of the user's own model: `--model-command`, or a model linked into this binary. `None` for a built-in one.
+    /// Fails if the run used a model command and none is given now.
     fn custom_checks(
         &self,
         model: &str,
@@ -355,7 +356,8 @@ impl CheckCommand {
         }
     }
 
-    /// The given model, else the run's, else the one inferred from the functions, else the format's.
+    /// The name of the data model: from `--model-command` or `--model`, else the run's, else inferred from the events. If there
+    /// is nothing to infer it from, the format's own model is used.
     fn model(
         &self,
         events: &[Event],
@@ -400,7 +402,8 @@ impl CheckCommand {
         Err(error).context(context).usage()
     }
 
-    /// Runs the checks, and adds advice to what they found.
+    /// Runs the checks, and adds remarks and advice to their result. Returns a usage error if a check is unknown because the
+    /// history is malformed.
     fn check(
         &self,
         Prepared { loaded, checks, well_typed, untimed_promise, remarks, assessment }: Prepared,
@@ -435,7 +438,7 @@ impl CheckCommand {
         })
     }
 
-    /// Runs the checks, and reports each that takes long. Those that do not finish within the shared limits are unknown.
+    /// Runs the checks, and prints progress for slow ones. Those unfinished at `--check-time` or the memory limit are unknown.
     fn run_checks(&self, checks: Checks, memory: &'static MemoryLimit) -> Result<Evaluation, CommandError> {
         let time = self.check_time;
         let over = async {
@@ -449,7 +452,8 @@ impl CheckCommand {
         Ok(runtime.block_on(Checks { memory: Some(memory), ..checks }.run(over, say)))
     }
 
-    /// Writes the HTML report of `--html`. If memory is too short, it has no operations, and the verdict says so.
+    /// Writes the HTML report of `--html`, if given. If the history was not read or memory runs out, the report has no
+    /// operations, and an `unknown` verdict with that reason is added to `results`.
     fn write_page(
         &'static self,
         history: Option<Loaded>,

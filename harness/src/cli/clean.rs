@@ -1,4 +1,7 @@
 //! `growler clean`: finds and removes what earlier runs left.
+//!
+//! A *leftover* is a table, a backup, or one run's items in a user's table. It is *abandoned*, and so safe to delete, if its run
+//! has ended. A live run shows itself by writing a heartbeat.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -138,7 +141,8 @@ impl CleanCommand {
         Ok(if is_failure { Verdict::Environment } else { Verdict::Pass })
     }
 
-    /// Before anything is deleted, waits for `--watch`, so that a run which only seems to have ended can write a heartbeat.
+    /// With `--yes`, sleeps for `--watch` if any of `found` seems abandoned, so that a run which is still alive can write a
+    /// heartbeat before the deletion. With `--run`, only leftovers that have a heartbeat count.
     async fn watch(&self, mut found: impl Iterator<Item = &Leftover>) {
         // A named run without a heartbeat is not under load, so there is nothing to watch.
         let is_watched = |leftover: &Leftover| matches!(leftover.status, Status::Abandoned { mark, .. } if mark.is_some() || self.run.is_none());
@@ -193,7 +197,7 @@ impl CleanCommand {
     }
 }
 
-/// A leftover's name, with its kind and place where they are not obvious.
+/// A leftover's name for output, with the word `backup`, its region and its number of items where these apply.
 fn label(scope: Scope<'_>, leftover: &Leftover) -> String {
     let kind = if leftover.backup.is_some() { "backup " } else { "" };
     let region = scope.client.region().map(|region| format!(" in {region}")).unwrap_or_default();

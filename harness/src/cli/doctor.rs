@@ -67,7 +67,7 @@ pub(crate) struct DoctorCommand {
     probe: Option<Mechanism>,
 }
 
-/// Whether a cluster file's client became ready.
+/// The result of starting a cluster file's external client: whether it became ready, with its workloads or the error.
 #[derive(serde::Serialize)]
 struct ClientTrial {
     works: bool,

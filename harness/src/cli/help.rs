@@ -15,7 +15,7 @@ const GROUPS: [(&str, &[&str]); 7] = [
     ("Look things up", &["list", "help"]),
 ];
 
-/// Replaces the list of commands in the help.
+/// Returns `command` with a help template that lists its subcommands under the headings of `GROUPS`.
 pub(super) fn grouped(command: Command) -> Command {
     let styles = command.get_styles();
     let (header, literal) = (styles.get_header(), styles.get_literal());

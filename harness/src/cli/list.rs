@@ -56,7 +56,8 @@ impl ListCommand {
         Ok(Verdict::Pass)
     }
 
-    /// Lists the cases of `api`. There are thousands, so by default only IDs are printed, unless a single case is named.
+    /// Prints the test cases of the `api` workload that match the name or pattern. There are thousands, so by default only IDs
+    /// are printed, unless a single case is named.
     fn list_cases(&self) -> Result<Verdict, CommandError> {
         let ids = matching_cases(self.name.as_deref().unwrap_or("*")).usage()?;
         if self.json {
@@ -80,7 +81,7 @@ fn case_lines(id: &str) -> Vec<String> {
     std::iter::once(id.to_owned()).chain(steps).collect()
 }
 
-/// The catalogue. Every row is an object with at least `name` and `about`.
+/// The entries of the catalogue `what`. Every row is an object with at least `name` and `about`.
 fn rows(what: What) -> serde_json::Result<Vec<Value>> {
     let value = match what {
         What::Workloads => workloads()?,
@@ -137,7 +138,7 @@ fn promises() -> serde_json::Result<Value> {
     Ok(rows)
 }
 
-/// One line per row: its name, and its description up to the first colon or semicolon.
+/// One line per row: its name, its description up to the first colon or semicolon, and in brackets what it needs.
 fn summaries(rows: &[Value]) -> Vec<String> {
     let width = rows.iter().map(|row| plain_text(&row["name"]).len()).max().unwrap_or(0);
     let line = |row: &Value| {
@@ -177,7 +178,7 @@ fn table(rows: &[Value]) -> String {
     lines.join("\n")
 }
 
-/// What is guaranteed on which system, and why, as a sentence.
+/// Formats one entry of a row's `promised` field as a sentence: which consistency model is guaranteed on which system, and why.
 fn promised(row: &Value) -> String {
     let text = |field: &str| row[field].as_str().unwrap_or_default();
     let when = if text("when").is_empty() { String::new() } else { format!(" ({})", text("when")) };

@@ -51,7 +51,8 @@ struct Mistake<'a> {
     words: &'a [String],
 }
 
-/// Replaces clap's tip in `error` with growler's. `words` are the arguments without the program's name.
+/// Replaces clap's tip in `error` with growler's, or removes it if growler has none. Only errors about an unknown or missing
+/// argument, a subcommand or a value are changed. `words` are the arguments without the program's name.
 pub(crate) fn with_tip(mut error: clap::Error, mut root: Command, words: &[OsString]) -> clap::Error {
     let words: Vec<String> = words.iter().map(|word| word.to_string_lossy().into_owned()).collect();
     let kind = error.kind();
@@ -110,7 +111,8 @@ fn rejecting_command<'c>(root: &'c Command, words: &[String], wrong: &str) -> &'
     command
 }
 
-/// Whether clap reports this word as that option: `--time=5s` as `--time`, and `-time` as `-t`.
+/// Whether `word` is the one that clap's error names as the option `reported`. Clap reports `--time=5s`
+/// as `--time`, and `-time` as `-t`.
 fn is_option(word: &str, reported: &str) -> bool {
     if reported.starts_with("--") {
         word.split('=').next() == Some(reported)
@@ -139,7 +141,7 @@ fn subcommands_of(command: &Command) -> impl Iterator<Item = &Command> {
     command.get_subcommands().filter(|inner| !inner.is_hide_set())
 }
 
-/// Whether a command has this option, and it may be suggested.
+/// Whether a command's help shows this long option, and it may be suggested: one that lifts a safeguard may not.
 fn offers(command: &Command, option: &str) -> bool {
     options_of(command).contains(&option)
         && !hint::lifts_safeguard(Topic::OptionOf(command.get_name()), option)
@@ -188,7 +190,8 @@ impl Mistake<'_> {
         best.or_else(|| self.option_of_others(name)).or_else(|| self.operand_with_hyphen())
     }
 
-    /// A tip on where an option of `growler test` goes in a command that starts tests, such as `suite` or `replay`.
+    /// If `word` resembles exactly one option of `growler test` that this command lacks, a tip on where that option goes, as in
+    /// `suite` or `replay`, which start tests.
     fn passed_on_option(&self, word: &str) -> Option<String> {
         let names: Vec<_> = TestOptions::definitions().map(|(name, _)| name).collect();
         let [name] = hint::suggestions(Topic::OptionOf("test"), word, &names)[..] else { return None };
@@ -278,7 +281,8 @@ impl Mistake<'_> {
     }
 }
 
-/// Whether `word` could be another element of `list`. False if it names another kind of thing than the list's last value.
+/// Whether `word` could be another element of the comma-separated `list`. False if `word` is a known name, such as a fault's or
+/// a workload's, and the list's last value is not a name of the same kind.
 fn may_share_a_list(list: &str, word: &str) -> bool {
     let last = list.rsplit(',').next().unwrap_or_default();
     let catalogues: Vec<What> = What::containing(word).collect();

@@ -1,7 +1,7 @@
 //! `growler replay`: repeats a recorded run, once or many times.
 //!
-//! The exit code is that of the most severe verdict. Scenarios are repeated step by step, so on nodes that growler runs,
-//! a replay may be shorter or longer than its original.
+//! The exit code is that of the most severe verdict. Fault scenarios are repeated step by step, not by time, so on nodes that
+//! growler runs, a replay may be shorter or longer than its original.
 
 use anyhow::anyhow;
 use clap::{Args, value_parser};
@@ -167,7 +167,9 @@ impl ReplayCommand {
         self.report(runs, &command, Some(&replay.kind), None)
     }
 
-    /// Calls `once` with the number of each run, until the options say to stop. `once` also returns whether the user interrupted.
+    /// Calls `once` with the number of each run, from 1, and prints and collects the results. `once` also returns whether the
+    /// user interrupted. That ends the repetition early, as does a reproduction with `--until-fail` or `--bisect`, or a run that
+    /// could not be carried out, with `--bisect` or no limit. With `--dry-run`, nothing is run.
     fn repeat(&self, mut once: impl FnMut(u32) -> (Replayed, bool)) -> Vec<Replayed> {
         let endless = self.until_fail && self.repeat.is_none();
         let count = if self.dry_run { 0 } else { self.repeat.unwrap_or(if endless { u32::MAX } else { 1 }) };
@@ -234,7 +236,7 @@ fn meaning_of_passes(original: &Original, runs: &[Replayed]) -> Option<String> {
     Some(original.failure_rate().map_or_else(|| unmeasured.to_owned(), |rate| rate.meaning_of(passes)))
 }
 
-/// The most severe verdict: a later pass never hides a failure.
+/// The most severe verdict of `runs`, or `Pass` if there are none.
 fn verdict(runs: &[Replayed]) -> Verdict {
     runs.iter().fold(Verdict::Pass, |worst, run| worst.combine(run.verdict))
 }

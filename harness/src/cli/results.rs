@@ -12,7 +12,8 @@ pub(crate) fn print_summary(summary: &Summary) {
     print_lines(summary.lines(layout()));
 }
 
-/// Like `print_summary`, for a command that wrote a directory. Scripts read its path from the last line.
+/// Prints the verdict, its summary, the path of the HTML report if there is one, and the result `directory`. Scripts read the
+/// directory from the last line.
 pub(crate) fn print_with_directory(summary: &Summary, directory: &Path) {
     print_summary(summary);
     let page = directory.join("index.html");

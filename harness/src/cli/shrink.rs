@@ -104,7 +104,8 @@ fn size(candidate: &Candidate) -> Value {
     })
 }
 
-/// The verdict that gives the exit code, and a sentence that explains it. It is a pass if a fresh run reproduced `anomaly`.
+/// The verdict that gives the exit code, and a sentence that explains it. It is a pass if the smallest command reproduced
+/// `anomaly` in a fresh run (one made after the search), and the search neither failed nor was interrupted.
 fn conclusion(shrunk: &Shrunk, trials: &Trials<'_>, anomaly: &str) -> (Verdict, String) {
     let (reproduced, fresh, runs) = (shrunk.fresh.reproduced, shrunk.fresh.runs, trials.runs);
     let [low, high] = shrunk.fresh.interval().map(|rate| rate * 100.0);

@@ -1,4 +1,6 @@
 //! `growler store`: runs the bundled store or one of its nodes, and changes its membership.
+//!
+//! The *manifest* is the file in a data directory that records the store's nodes and topology (zones, cells and regions).
 
 mod admin;
 mod control;
@@ -123,8 +125,8 @@ impl StoreCommand {
         Ok(Verdict::Pass)
     }
 
-    /// The store to run, and its nodes. If the data directory records a topology, that is used, and the options must
-    /// agree with it.
+    /// The configuration of the store to run, and its nodes. If there is a `stored` manifest, its nodes and topology are used,
+    /// and the options must agree with it.
     fn shape(&self, stored: Option<Manifest>) -> Result<(Store, Vec<StoreNode>), CommandError> {
         let given = Topology { zones: self.zones, cells: self.cells, regions: self.regions, spares: 0 };
         let (nodes, topology) = match &stored {
@@ -159,8 +161,8 @@ impl StoreCommand {
             && !self.data.as_deref().is_some_and(Manifest::is_missing)
     }
 
-    /// Checks and migrates a data directory, before any node starts. If a store `has_started` there before, this reports lost
-    /// data. Otherwise it writes the manifest.
+    /// Checks and migrates a data directory, before any node starts. If a store `has_started` there before, this warns of nodes
+    /// whose data is missing. Otherwise it writes the manifest. Fails if another store is running there.
     fn prepare(
         &self,
         data: &Path,
@@ -268,8 +270,8 @@ fn report_lost_data(data: &Path, roster: &[StoreNode]) {
     }
 }
 
-/// Migrates each node's data to the current format. Nodes would do that themselves, but a large directory can take
-/// longer than they are given to start.
+/// Migrates the data of each node that will run to the current format. Nodes would do that themselves, but a large directory
+/// can take longer than they are given to start.
 fn migrate_nodes(data: &Path, roster: &[StoreNode]) -> anyhow::Result<()> {
     for node in roster.iter().filter(|node| node.state.runs()).map(|node| &node.name) {
         let directory = data.join(node);
@@ -287,7 +289,7 @@ fn migrate_nodes(data: &Path, roster: &[StoreNode]) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// The lines that list the store's endpoints, with example commands to copy.
+/// The lines that list the store's endpoints, with example commands to copy. `regions` maps node names to their regions.
 fn how_to_use(endpoints: &[Endpoint], regions: &BTreeMap<String, String>) -> Vec<String> {
     let line = |endpoint: &Endpoint| {
         let region = regions.get(&endpoint.name).map(|region| format!(" {region}")).unwrap_or_default();

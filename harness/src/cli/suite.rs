@@ -1,4 +1,4 @@
-//! `growler suite`: a matrix of tests as one gate.
+//! `growler suite`: runs a matrix of tests with one overall verdict.
 
 use std::path::PathBuf;
 
@@ -95,7 +95,7 @@ impl SuiteCommand {
     }
 }
 
-/// Writes a suite's files, and prints its verdict.
+/// Writes a suite's files, prints its summary (or `suite.json`, if `json`), and returns its verdict.
 pub(crate) fn publish(mut reports: Reports, json: bool) -> Result<Verdict, CommandError> {
     let verdict = reports.publish();
     if json {

@@ -47,7 +47,7 @@ const PROBES_PER_NODE: usize = 8;
 /// How long a corrupted node may take to serve, once the others do, before the final reads avoid it.
 const CORRUPTED_WAIT: Duration = Duration::from_secs(3);
 
-/// The probes of a run, with one canary key for each partition that the system reported.
+/// Sends a run's probes and logs its rounds. It has one canary key for each partition that the system reported.
 #[derive(Clone)]
 pub(crate) struct Probes {
     pub(crate) driver: Arc<dyn Driver>,
@@ -87,7 +87,8 @@ impl Probes {
         }
     }
 
-    /// Keeps probing the health of nodes that somebody else may stop, where the load would not notice that. It never returns.
+    /// Keeps probing the health of the serving nodes that are not local processes, and records their stalls. Somebody else may
+    /// stop such a node without the load noticing. It never returns.
     async fn watch_health(&self) {
         if let Some(health) = &self.health {
             let members = self.roster.serving();
@@ -139,7 +140,8 @@ impl Probes {
         }
     }
 
-    /// Measures one recovery, until every probe is served, the deadline passes, or `cut_short` ends.
+    /// Measures one recovery, until every probe is served, the deadline passes, or `cut_short` ends. The deadline counts from
+    /// `began`. The caller logs the returned round.
     pub(crate) async fn measure(
         &self,
         occasion: Occasion,
@@ -154,7 +156,7 @@ impl Probes {
         self.measure_through(is_probed, occasion, began, cut_short).await
     }
 
-    /// The indexes of the corrupted nodes that do not serve.
+    /// Probes each corrupted node in turn, for at most `CORRUPTED_WAIT`, and returns the indexes of those that do not serve.
     pub(crate) async fn lost_nodes(&self) -> Vec<usize> {
         let mut lost = Vec::new();
         for (index, name) in
@@ -265,7 +267,7 @@ impl Probes {
     }
 
     /// Sends one probe request, and records its outcome in `attempts`. Returns whether it was served. `key` is an index into the
-    /// canary keys. Without `node`, the request goes to the cluster's entry node.
+    /// canary keys. Without `node`, the request goes to the shared endpoint or the leader.
     async fn request(
         &self,
         node: Option<usize>,

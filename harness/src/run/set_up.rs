@@ -50,7 +50,8 @@ impl Run {
         self.notes.environment.extend(system.shut_down().await);
     }
 
-    /// Runs the workload against a system that is up, and records its nodes' leaders, exits and resource shortages.
+    /// Runs the workload, from set-up to tear-down, against a system that is up, and records its nodes' leaders, exits and
+    /// resource shortages. `began` is the start of the set-up phase, in nanoseconds since the run's start.
     pub(crate) async fn use_system(&mut self, system: &System, began: u64) {
         self.test.system = system.describe();
         self.test.nodes = system.nodes();
@@ -145,7 +146,8 @@ impl Run {
         Ok(())
     }
 
-    /// If an endpoint refuses connections, adds the advice to wait for it to `why`. Later windows of a watch get no advice.
+    /// Returns the error message `why`, with the advice to wait if an endpoint that the user gave refuses connections. In
+    /// `growler watch`, only the first window gets the advice.
     async fn with_advice_if_gone(&self, system: &System, why: String) -> String {
         let is_start = self.window.as_ref().is_none_or(|(number, _)| *number <= 1);
         match self.spec.target.endpoints() {

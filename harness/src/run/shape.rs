@@ -30,7 +30,7 @@ pub(crate) fn shape(spec: &TestSpec, tables: Tables) -> Shape {
     }
 }
 
-/// The further options of a workload in a run with this plan.
+/// The workload's settings beyond its `Shape`, such as duration, regions and timeouts. `plan` is the run's fault schedule.
 pub(crate) fn options(spec: &TestSpec, clock: RunClock, plan: &Plan) -> Options {
     let mut options = Options::default();
     options.regions = spec.target.regions();
@@ -59,7 +59,8 @@ fn restore_tolerance(spec: &TestSpec, plan: &Plan) -> Duration {
     spec.restores.tolerance.saturating_add(plan.largest_skew())
 }
 
-/// A note if the plan widens the tolerance of restores.
+/// A note for the user if the workload makes point-in-time restores and the clock faults in `plan` widen how far these may be
+/// off. It also names the `--time` needed, if the run is too short.
 pub(crate) fn widened_tolerance(spec: &TestSpec, plan: &Plan) -> Option<String> {
     let tolerance = restore_tolerance(spec, plan);
     let needed = spec.workload.min_duration(tolerance);

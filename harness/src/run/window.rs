@@ -47,7 +47,9 @@ pub(crate) struct Session {
 }
 
 impl Session {
-    /// Starts the system. [`super::prepare`] must have been called.
+    /// Starts the system. [`super::prepare`] must have been called. Faults that add or remove nodes are a usage error.
+    /// `carried_keys` is the most keys carried over between windows. Failures that last `outage_after` are an outage, and
+    /// `listener` is notified of such events.
     pub(crate) async fn start(
         spec: &TestSpec,
         carried_keys: usize,
@@ -166,7 +168,7 @@ impl Session {
     pub(crate) async fn end(self) -> (Vec<String>, Vec<String>) {
         let tables = Vec::from_iter(self.tenancy.vacate(&self.spec, &self.interrupt).await);
         let troubles = self.system.shut_down().await;
-        // Endpoints have no logs.
+        // The directory does not exist if the target is a list of endpoints.
         let _ = fs::remove_dir_all(&self.logs);
         (tables, troubles)
     }

@@ -87,7 +87,7 @@ pub(crate) fn stored_text(option: &str, text: &str) -> String {
     if may_assign_secrets { redacted(text) } else { without_secrets(&masked_field(text)) }
 }
 
-/// A variable's value without its secrets.
+/// The value of a `--var` variable with its secrets redacted. If `name` suggests a secret, the whole value is replaced.
 fn stored_var(name: &str, value: &str) -> String {
     // A boolean or empty value is no secret, even under a name such as `fencing_tokens`.
     if is_secret(name) && !matches!(value, "" | "true" | "false") {
@@ -97,7 +97,7 @@ fn stored_var(name: &str, value: &str) -> String {
     }
 }
 
-/// An option's JSON value without its secrets. A single variable is the option `var.NAME`.
+/// An option's JSON value with its secrets redacted. `option` is its long name, or `var.NAME` for one variable of `--var`.
 pub(crate) fn stored(option: &str, value: &Value) -> Value {
     if let Some((name, text)) = option.strip_prefix("var.").zip(scalar(value)) {
         let kept = stored_var(name, &text);
@@ -196,7 +196,8 @@ impl Arguments {
         Ok(arguments)
     }
 
-    /// Appends an option whose value is written as in a suite file.
+    /// Appends an option whose value is written as in a suite file. A list or table adds one entry for each element, and a flag
+    /// that is `false` adds none. Fails if the value's type does not fit the option.
     pub(crate) fn add(&mut self, name: &str, value: &Value) -> anyhow::Result<()> {
         let action = TestOptions::definition(name).map(Arg::get_action);
         let is_flag = matches!(action, Some(ArgAction::SetTrue));
@@ -299,7 +300,7 @@ impl Arguments {
         self.0.extend(more.0);
     }
 
-    /// The arguments of `growler`: `test`, then one word for each option.
+    /// The arguments of `growler`: `test`, then `--name` or `--name=value` for each option.
     pub(crate) fn words(&self) -> Vec<String> {
         let word = |(name, value): &(String, Option<String>)| match value {
             Some(value) => format!("--{name}={value}"),
@@ -320,7 +321,8 @@ impl Arguments {
     }
 }
 
-/// A recorded duration or objective, in a form that the command line accepts.
+/// Rewrites a recorded duration or `--slo` objective so that the command line accepts it: decimal commas become points, and an
+/// objective loses its spaces.
 fn stored_time(text: &str) -> String {
     // Spaces in an objective are not significant.
     let is_objective = text.contains(['<', '>']);

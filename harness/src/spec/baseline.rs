@@ -43,7 +43,8 @@ impl BaselineOptions {
         file.into_iter().chain(self.baseline_update.then_some(("baseline-update", json!(true))))
     }
 
-    /// Resolves a baseline path under `runs/latest`, since that link moves as soon as a suite starts.
+    /// Canonicalizes the baseline's path if its directory is called `latest`, since the link `runs/latest` moves as soon as a
+    /// suite starts.
     pub(crate) fn resolve_links(&mut self) {
         if let Some(path) = &mut self.baseline
             && path.parent().is_some_and(|directory| directory.ends_with("latest"))
@@ -53,7 +54,8 @@ impl BaselineOptions {
         }
     }
 
-    /// Reads the baseline. `None` without `--baseline`, and an empty one if an update is about to create the file.
+    /// Reads the baseline. `None` without `--baseline`, and an empty one if an update is about to create the file. Fails if the
+    /// file is otherwise missing or malformed, or if an update has no `--baseline` or would overwrite an audit's result.
     pub(crate) fn read(&self) -> anyhow::Result<Option<BaselineFile>> {
         let Some(path) = &self.baseline else {
             ensure!(!self.baseline_update, "--baseline-update needs --baseline FILE");
@@ -121,7 +123,7 @@ fn has_directory(file: &Path) -> bool {
     file.parent().is_some_and(|directory| Path::new(".").join(directory).is_dir())
 }
 
-/// The ids of a workload's systematic cases.
+/// The ids of the cases in a workload's sweep. Empty for every workload but `api`.
 pub(crate) fn sweep_of(workload: &str) -> BTreeSet<&'static str> {
     if workload == API { BTreeSet::from_iter(sweep_ids()) } else { BTreeSet::new() }
 }

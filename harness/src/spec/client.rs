@@ -31,7 +31,8 @@ pub(crate) enum UserClient {
 }
 
 impl UserClient {
-    /// Chooses the client: the one linked into this program, else that of `--client`, else that of the cluster file.
+    /// Chooses the client: the one linked into this program, else that of `--client`, else that of the cluster file. `None`
+    /// means growler's own. Fails if an option cannot be used with the chosen client.
     pub(super) fn of(
         options: &TestOptions,
         file: Option<&ClusterFile>,
@@ -76,8 +77,8 @@ impl UserClient {
     }
 }
 
-/// Validates a linked model. Unless the program uses `Test::main`, it also rejects the bundled store and the
-/// mechanisms, which need to run this executable as a `growler` command.
+/// Validates the data model that is linked in, if any. It also rejects the bundled store and the mechanisms, unless this
+/// executable accepts growler's own commands (through `Test::main`), which they need.
 fn check_linked(linked: &Linked, options: &TestOptions, file: Option<&ClusterFile>) -> anyhow::Result<()> {
     linked.model.iter().try_for_each(CustomModel::validate)?;
     if linked.is_command() {
@@ -112,7 +113,7 @@ fn check_options(options: &TestOptions) -> anyhow::Result<()> {
     }
 }
 
-/// The workload of this name, as an external client serves it.
+/// Finds the workload of this name among those that an external client can run. The error lists them.
 pub(super) fn find_workload(name: &str) -> anyhow::Result<&'static Description> {
     external::workloads().iter().find(|workload| workload.name == name).ok_or_else(|| {
         let names: Vec<_> = external::workloads().iter().map(|workload| workload.name).collect();

@@ -80,7 +80,7 @@ pub(crate) struct ClusterFile {
     pub(crate) tear_down: Option<String>,
     /// Succeeds if what `tear_down` removes is there before `set_up`.
     pub(crate) exists: Option<String>,
-    /// Run once, when all founders have become ready.
+    /// Run once, when all nodes but the spares have become ready.
     pub(crate) after_start: Option<String>,
     /// When this succeeds, all faults are healed and the run ends.
     pub(crate) halt_when: Option<Condition>,
@@ -273,7 +273,8 @@ impl Text<'_> {
 }
 
 impl ClusterFile {
-    /// Reads a file, with these values of `--var`.
+    /// Reads and validates a cluster file, with these values of `--var`. Given a compose file instead, it prints a draft of a
+    /// cluster file for it, and fails.
     pub(crate) fn read(path: &Path, vars: &[(String, String)]) -> anyhow::Result<Self> {
         if starter::is_compose_file(path) && path.is_file() {
             return Err(starter::print_draft(path));
@@ -354,17 +355,18 @@ impl ClusterFile {
         Ok(file)
     }
 
-    /// The working directory of its commands.
+    /// The directory of the cluster file, in which its commands run.
     pub(crate) fn folder(&self) -> &Path {
         self.path.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."))
     }
 
-    /// Whether growler owns the nodes: it creates them for one run, and nobody else depends on them.
+    /// Whether growler owns the nodes: they are all processes or Compose services, which it creates for one run, so that nobody
+    /// else depends on them.
     pub(crate) fn is_ours(&self) -> bool {
         self.compose.is_some() || self.has_only_processes()
     }
 
-    /// Like [`Self::is_ours`], for one node.
+    /// Whether growler creates this node for one run: it is a process or a Compose service.
     pub(crate) fn owns(&self, node: &str) -> bool {
         self.compose.is_some()
             || self.nodes.get(node).is_some_and(|node| matches!(node.lifecycle, Lifecycle::Process(_)))
@@ -375,17 +377,19 @@ impl ClusterFile {
         are_processes(&self.nodes)
     }
 
-    /// Whether Ctrl-C may cut the start short. Otherwise it must finish, so that growler knows what to stop and tear down.
+    /// Whether Ctrl-C may cut the cluster's start short: growler owns the nodes, and there is no `tear-down`. Otherwise the
+    /// start must finish, so that growler knows what to stop and tear down.
     pub(crate) fn can_abandon_start(&self) -> bool {
         self.is_ours() && self.tear_down.is_none()
     }
 
-    /// Whether tests use the file's `client`, or that of this program.
+    /// Whether tests use a client other than growler's own: the file's `client`, or one linked into this program.
     pub(crate) fn has_user_client(&self) -> bool {
         self.client.is_some() || crate::linked::INSTALLED.get().is_some()
     }
 
-    /// Whether growler controls the links between nodes.
+    /// Whether growler can inject faults between nodes: through network namespaces or agents, or because it owns the nodes and
+    /// each has more than one port.
     pub(crate) fn has_peer_links(&self) -> bool {
         self.uses(Mechanism::Namespaces)
             || self.has_agents()

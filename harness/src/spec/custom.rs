@@ -22,7 +22,7 @@ pub(crate) static CUSTOM: Description = Description {
     lags: false,
 };
 
-/// Whether the options ask for this workload or for its model.
+/// Whether the options include `--workload custom` or `--model-command`.
 pub(super) fn is_wanted(options: &TestOptions) -> bool {
     options.workload == CUSTOM.name || options.model_command.is_some()
 }

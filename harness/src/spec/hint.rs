@@ -25,7 +25,8 @@ const SUGGESTIONS_MAX: usize = 5;
 /// A longer catalogue is not listed in an error.
 const LISTED_MAX: usize = 100;
 
-/// Whether this option or key lifts a safeguard.
+/// Whether this option or key lifts a safeguard, as `allow-remote` and `yes` do, and so must never be suggested. Always false
+/// for commands and values.
 pub(crate) fn lifts_safeguard(topic: Topic<'_>, name: &str) -> bool {
     match topic {
         Topic::OptionOf("clean") => SAFEGUARDS.contains(&name) || SAFEGUARDS_OF_CLEAN.contains(&name),
@@ -34,7 +35,8 @@ pub(crate) fn lifts_safeguard(topic: Topic<'_>, name: &str) -> bool {
     }
 }
 
-/// The `names` that the unknown `word` probably stands for.
+/// The `names` that the unknown `word` probably stands for, without those that lift a safeguard. Empty if more than
+/// `SUGGESTIONS_MAX` match. `topic` is the kind of name that was expected.
 pub(crate) fn suggestions<'n>(topic: Topic<'_>, word: &str, names: &[&'n str]) -> Vec<&'n str> {
     let word = spelling::normalised(word);
     let mut meant = vocabulary::translations(topic, &word, names);
@@ -46,19 +48,19 @@ pub(crate) fn suggestions<'n>(topic: Topic<'_>, word: &str, names: &[&'n str]) -
     if meant.len() > SUGGESTIONS_MAX { Vec::new() } else { meant }
 }
 
-/// The suggestions as a question, if there are any. `prefix` precedes each name.
+/// Formats the suggested names as "did you mean A or B?", with `prefix` before each. `None` if there are none.
 pub(crate) fn question(prefix: &str, meant: &[&str]) -> Option<String> {
     let quoted: Vec<_> = meant.iter().map(|name| format!("`{prefix}{name}`")).collect();
     (!quoted.is_empty()).then(|| format!("did you mean {}?", quoted.join(" or ")))
 }
 
-/// Lists the `names` that may be suggested.
+/// Formats `names` as "available: A, B", without those that lift a safeguard.
 pub(crate) fn available(topic: Topic<'_>, names: &[&str]) -> String {
     let harmless: Vec<_> = names.iter().copied().filter(|name| !lifts_safeguard(topic, name)).collect();
     format!("available: {}", harmless.join(", "))
 }
 
-/// Lists the values in a catalogue, or only those nearest to the unknown `word` if they are many.
+/// A phrase that lists all `names`, or only those nearest to the unknown `word` if there are more than `LISTED_MAX`.
 pub(crate) fn nearest_or_available(word: &str, names: &[&str]) -> String {
     if names.len() <= LISTED_MAX {
         return available(Topic::Value, names);
@@ -66,7 +68,7 @@ pub(crate) fn nearest_or_available(word: &str, names: &[&str]) -> String {
     format!("the nearest are {}", spelling::nearest(word, names, SUGGESTIONS_MAX).join(", "))
 }
 
-/// Suggests values in place of the unknown `word`, or else lists all of them.
+/// A phrase that suggests the `names` that the unknown value `word` probably stands for, or else lists all of them.
 pub(crate) fn proposal(word: &str, names: &[&str]) -> String {
     let meant = suggestions(Topic::Value, word, names);
     question("", &meant).unwrap_or_else(|| available(Topic::Value, names))

@@ -80,7 +80,7 @@ impl What {
         }
     }
 
-    /// The option that takes these names.
+    /// The long name, without `--`, of the option that takes this catalogue's names.
     pub(crate) fn option(self) -> &'static str {
         match self {
             Self::Workloads => "workload",
@@ -140,8 +140,8 @@ impl What {
         Some(advice.to_owned())
     }
 
-    /// Advice for a name that belongs to another option. It names a command too, since the one that was typed may lack
-    /// that option.
+    /// If `name` is in some catalogue, advice that names that catalogue and its option. It names a command too, since the one
+    /// that was typed may lack that option.
     fn advice_on_other_catalogue(name: &str) -> Option<String> {
         let other = Self::containing(name).next()?;
         Some(format!(

@@ -13,7 +13,8 @@ use growler_workloads::workload::Description;
 use super::custom::CUSTOM;
 use super::hint::proposal;
 
-/// Checks objectives against the operations of a workload's model.
+/// Fails if an objective names an operation that the workload cannot perform. The workload `custom` passes until its client has
+/// named its functions.
 pub(super) fn check(objectives: &[Objective], workload: &Description) -> anyhow::Result<()> {
     if workload.name == CUSTOM.name && workload.needs.is_empty() {
         // They are checked when the client has named its functions.
@@ -35,7 +36,8 @@ pub(super) fn check(objectives: &[Objective], workload: &Description) -> anyhow:
     check_operations(objectives, &functions)
 }
 
-/// Checks that each objective that names an operation names one of `functions`.
+/// Fails if an objective names an operation that is not among `functions`. An objective on recovery time must name `read` or
+/// `write` instead.
 pub(crate) fn check_operations(objectives: &[Objective], functions: &[&str]) -> anyhow::Result<()> {
     for objective in objectives {
         let figure = objective.figure();

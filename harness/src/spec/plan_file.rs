@@ -77,7 +77,7 @@ impl PlanFile {
         Ok(Self { plan, scenarios, main_start_ns, warnings: ignored_fields(&written) })
     }
 
-    /// The kind of each fault.
+    /// The kind of each fault, first of the timed ones and then of those in scenarios. A kind may occur repeatedly.
     pub(super) fn kinds(&self) -> impl Iterator<Item = &str> {
         let timed = self.plan.faults.iter().map(|fault| fault.fault.as_str());
         timed.chain(self.scenarios.iter().flat_map(Scenario::kinds))
@@ -102,7 +102,8 @@ impl PlanFile {
     }
 }
 
-/// Rejects a fault of these kinds that waits for an impossible log line or disk call, or that the cluster file does not define.
+/// Rejects a fault that has an invalid log trigger, waits for a disk call without `disks`, or is a custom fault that the cluster
+/// file does not define. A fault whose kind is not in `kinds` always passes.
 fn check_fault(fault: &PlannedFault, kinds: &[String], target: &Target) -> Result<(), String> {
     if !kinds.contains(&fault.fault) {
         return Ok(());
@@ -124,7 +125,7 @@ fn check_fault(fault: &PlannedFault, kinds: &[String], target: &Target) -> Resul
     Ok(())
 }
 
-/// Rejects times that are plainly not nanoseconds.
+/// Rejects a plan whose latest time is in `WRONG_UNIT_NS`, and so probably not in nanoseconds. `path` is for the message.
 fn check_unit(plan: &Plan, path: &Path) -> anyhow::Result<()> {
     let last = plan.faults.iter().map(|fault| fault.planned).max_by_key(|[start, end]| *start.max(end));
     if let Some([start, end]) = last.filter(|[start, end]| WRONG_UNIT_NS.contains(start.max(end))) {

@@ -12,7 +12,8 @@ use growler_store::bugs::{Bug, BugInfo};
 use super::TestSpec;
 
 impl TestSpec {
-    /// A sentence for each planted bug that this run's options may not trigger, unless one of its anomalies was `found`.
+    /// A warning for each enabled planted bug that this run's options may not trigger. A bug is skipped if an anomaly that it
+    /// causes is among the anomaly names in `found`.
     pub(crate) fn unseen_bugs(&self, found: &[&str]) -> Vec<String> {
         let names = self.target.store().into_iter().flat_map(|store| &store.bugs);
         let planted = names.filter_map(|name| Some(name.parse::<Bug>().ok()?.info()));
@@ -42,8 +43,8 @@ fn about(bug: &BugInfo, spec: &TestSpec) -> Option<String> {
     Some(format!("the planted bug {name} may not be triggered; use {missing}"))
 }
 
-/// Whether the run has the option `name` with this value. Options that only make the bug likelier, such as `--keys`,
-/// always count.
+/// Whether the run has the option `name` with this value; for `--faults`, at least these kinds. Only `--workload`, `--promise`,
+/// `--faults` and `--set` are compared. Others, which only make a bug likelier, always count as present.
 fn holds(name: &str, value: &str, spec: &TestSpec) -> bool {
     match name {
         "--workload" => spec.workload.name == value,

@@ -15,13 +15,13 @@ use growler_workloads::workload::Description;
 
 use super::target::{Endpoints, Target};
 
-/// Whether this can be a region's name. It is also the name of a directory in an archive.
+/// Whether `name` is a valid region name: one or more ASCII letters, digits, `-` or `_`. It is also used as a directory name.
 pub(crate) fn is_region(name: &str) -> bool {
     !name.is_empty() && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_".contains(&byte))
 }
 
 impl Endpoints {
-    /// The endpoints of these values of `--endpoint`, each `URL` or `REGION=URL`.
+    /// Parses the values of `--endpoint`, each `URL` or `REGION=URL`. Fails if the two forms are mixed. URLs are not validated.
     pub(crate) fn parse(values: &[String]) -> anyhow::Result<Self> {
         let mut endpoints = Self::default();
         for value in values {

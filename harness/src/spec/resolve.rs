@@ -46,7 +46,8 @@ impl TestSpec {
         Self::linked_to(options, linked::INSTALLED.get())
     }
 
-    /// Like `of`, for a program with this linked client and model.
+    /// Resolves the options as `of` does, with the same errors, but with `linked` instead of the globally installed client and
+    /// model.
     pub(crate) fn linked_to(options: &TestOptions, linked: Option<&Linked>) -> Result<Self, CommandError> {
         resolve(options, linked).map_err(|e| match e.is::<Unavailable>() {
             true => CommandError::Environment(e),
@@ -267,7 +268,8 @@ fn read_cluster_and_client(
     Ok((file, client))
 }
 
-/// Finds the workload that `--workload` names. A linked model takes precedence over a built-in workload of the same name.
+/// Finds the workload that `--workload` names, and fails if the client or the bundled store cannot run it. A linked model takes
+/// precedence over a built-in workload of the same name.
 fn choose_workload(
     options: &TestOptions,
     linked: Option<&Linked>,

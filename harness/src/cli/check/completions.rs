@@ -11,7 +11,8 @@ use serde_json::Value;
 pub(super) const NOTE: &str =
     "the history has no invocations: each process's order was used, and no real-time order";
 
-/// The strongest consistency model that `promise` implies and that needs no real time.
+/// The strongest consistency model that `promise` implies and that needs no real time. A name that is not an isolation level
+/// is returned unchanged.
 pub(super) fn without_real_time(promise: &str) -> &str {
     let Some(level) = find(promise) else { return promise };
     let within = match level.within {
@@ -23,7 +24,8 @@ pub(super) fn without_real_time(promise: &str) -> &str {
     LEVELS.iter().find(is_it).map_or("read-uncommitted", |level| level.name)
 }
 
-/// Converts the result of checking [`without_real_time`] into the result for `promise`.
+/// Converts the result of checking [`without_real_time`] into the result for `promise`: a pass becomes unknown if the model was
+/// weakened. In the statistics, models that need real time and are not refuted without it become `undecided`.
 pub(super) fn restate(result: &mut Report, promise: &str) {
     let checked = without_real_time(promise);
     if checked != promise {

@@ -1,4 +1,4 @@
-//! The objectives of `growler check`: those of the command line, else those of the run.
+//! The performance objectives (`--slo`) of `growler check`: those of the command line, else those of the run.
 
 use std::collections::BTreeSet;
 
@@ -13,8 +13,9 @@ use growler_results::{RecordedRun, TestFile};
 use crate::judge::Loaded;
 use crate::spec::check_operations;
 
-/// Measures the figures and objectives of a run, or of a history without a run if objectives are `given`. These replace the run's
-/// own. Nothing is measured if only a part of the history fits in memory.
+/// Measures a history's performance and checks it against the `given` objectives, or against the run's if none are given. The
+/// result is empty if there is neither a run nor an objective, or if only a part of the history fits in memory. Fails if an
+/// objective names an unknown operation or needs data that the history lacks.
 pub(super) fn assess(
     given: &[Objective],
     loaded: Loaded,

@@ -1,6 +1,7 @@
 //! `growler check` of a suite or an audit: checks each of its runs again, and changes no file.
 //!
-//! Each run gets its own process, because a check keeps its history in memory until its process ends.
+//! A *row* is one test of the suite, with one run per seed. Each run is checked in its own process, because a check keeps its
+//! history in memory until its process ends.
 //!
 //! A run whose models, verdict and anomaly names are unchanged counts as it did, so an audit's known violations still
 //! pass. Any other run counts by its new verdict.
@@ -41,7 +42,8 @@ enum Recheck {
     },
 }
 
-/// Checks the suite in `directory`, which the command line names as `given`.
+/// Checks the suite in `directory` again, prints its summary (or JSON), and returns its verdict. `given` is the suite's path as
+/// written on the command line.
 pub(super) fn check(directory: &Path, given: &Path, json: bool) -> Result<Verdict, CommandError> {
     let folder = SuiteFolder::at(directory);
     // Any JSON object reads as an empty suite, which must not pass.
@@ -71,7 +73,7 @@ pub(super) fn check(directory: &Path, given: &Path, json: bool) -> Result<Verdic
     Ok(suite.verdict.unwrap_or(Verdict::Internal))
 }
 
-/// Checks the runs of a row again, and returns whether any has another result.
+/// Checks the runs of a row again, and updates their verdicts and notes in `suite`. Returns whether any run's result changed.
 fn check_row(suite: &mut SuiteFile, row: usize, folder: &SuiteFolder, given: &Path) -> anyhow::Result<bool> {
     let name = suite.rows[row].name.clone();
     let mut recorded_notes = BTreeSet::new();
@@ -140,7 +142,8 @@ fn recheck(run: &Run, folder: &SuiteFolder, given: &Path) -> anyhow::Result<Rech
     Ok(Recheck::Done { results: Box::new(results), recorded })
 }
 
-/// The revision that the new `results` require. `None` if the verdict and the anomaly names are as recorded.
+/// The revision that the new `results` require. `None` if the verdict, the models and the anomaly names are as recorded, and
+/// there is no new secondary verdict `internal` or `environment`.
 fn revision(run: &Run, results: Results, recorded: Option<&Results>) -> Option<Revision> {
     let has_same_findings = recorded.is_some_and(|recorded| {
         names(recorded) == names(&results) && other_model(recorded, &results).is_none()
@@ -152,7 +155,8 @@ fn revision(run: &Run, results: Results, recorded: Option<&Results>) -> Option<R
     (!stands).then_some(Revision { verdict: results.verdict, also, reasons: results.reasons })
 }
 
-/// The revision of a run that could not be checked. It does not pass, and a violation that failed the suite stays one.
+/// The revision of a run that could not be checked: it gets `verdict`, unless it was a violation that failed the suite, which
+/// stays one. `why` is put before its recorded reasons.
 fn unchecked(run: &Run, verdict: Verdict, why: String) -> Revision {
     let has_failed = run.verdict == Some(Verdict::Violation) && run.counts_as == run.verdict;
     let verdict = if has_failed { Verdict::Violation } else { verdict };

@@ -35,7 +35,8 @@ impl CheckCommand {
         summary
     }
 
-    /// The models that the history was checked against, and which of them were not given.
+    /// A line that names the data model and the consistency model. Unless the history is a run's (`is_run`), those that no option
+    /// gave are marked as inferred or default.
     fn models(&self, results: &Results, is_run: bool) -> String {
         let mark = |is_given: bool, how| if is_given || is_run { "" } else { how };
         let inferred = mark(self.model.is_some() || self.model_command.is_some(), " (inferred)");

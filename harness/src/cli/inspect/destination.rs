@@ -6,7 +6,8 @@ use anyhow::bail;
 use growler_results::internal::{BaselineFile, ResultDirectory};
 use growler_results::run::RunError;
 
-/// Rejects an output path that is a baseline, or one of a result directory's own files.
+/// Rejects an output path that is a baseline file (a list of known anomalies), or one of the files that growler keeps in a result
+/// directory. `option` is the name of the command-line option, for the message.
 pub(super) fn check(option: &str, path: &Path) -> anyhow::Result<()> {
     if ResultDirectory::owns(path) {
         bail!("{option} {}: that is one of a run's own files; choose another name", path.display());
@@ -21,12 +22,12 @@ fn is_baseline(path: &Path) -> bool {
     path.is_file() && matches!(BaselineFile::read(path), Ok(Some(_)) | Err(RunError::Newer { .. }))
 }
 
-/// Like `check`, but an HTML report may replace an `index.html`, since `growler report` can write that again.
+/// Rejects a path for an HTML report as `check` does, but accepts any `index.html`, since `growler report` can write that again.
 pub(super) fn check_page(option: &str, path: &Path) -> anyhow::Result<()> {
     if path.ends_with("index.html") { Ok(()) } else { check(option, path) }
 }
 
-/// Like `check_page`, for `check --html`, which must not replace its input history either.
+/// Rejects a path for `growler check --html` if it is the input `history`, or if `check_page` rejects it.
 pub(crate) fn check_page_of(history: &Path, page: &Path) -> anyhow::Result<()> {
     if page.is_file() && page.canonicalize().ok() == history.canonicalize().ok() {
         bail!("--html {}: that is the history to check; choose another name", page.display());

@@ -106,8 +106,8 @@ impl ExportCommand {
         Ok(Verdict::Pass)
     }
 
-    /// Rejects an `--out` that is one of a run's own files, or that is the input while the export is lossy. A complete
-    /// copy of a run's history in the other compression may be added to its directory.
+    /// Rejects an `--out` that is a baseline or one of a run's own files, or that is the input while the export is lossy. A
+    /// complete copy of a run's history in another format may be added to its directory.
     fn check_destination(&self, out: &Path) -> anyhow::Result<()> {
         let real = |path: &Path| Path::new(".").join(path).canonicalize().ok();
         let is_lossy = self.format == Format::Perfetto || self.key.is_some() || self.tool.is_some();
@@ -135,7 +135,8 @@ impl ExportCommand {
         })
     }
 
-    /// Reads the run's annotations for a Perfetto trace. Empty for other formats, and for a history without a run.
+    /// Reads what a Perfetto trace shows besides the operations, such as the run's faults and anomalies. Empty for other formats,
+    /// and for a history without a run.
     fn annotations(&self, events: &[Event]) -> Result<Annotations, CommandError> {
         match self.source_run() {
             Some(run) if self.format == Format::Perfetto && run.test_json().is_file() => {
@@ -157,7 +158,8 @@ fn to_standard_output(export: Export<'_>) -> Result<Exported, CommandError> {
     }
 }
 
-/// Writes a temporary file and renames it, so that a failure leaves the old file intact.
+/// Exports to `path` through a temporary file and a rename, so that a failure leaves the old file intact. A device or a pipe is
+/// written directly.
 fn to_file(path: &Path, export: Export<'_>) -> Result<Exported, CommandError> {
     let shown = path.display().to_string();
     // A device or a pipe cannot be replaced.
@@ -191,6 +193,7 @@ fn to_file(path: &Path, export: Export<'_>) -> Result<Exported, CommandError> {
 }
 
 /// Classifies an export's error: a wrong path or option is a usage error, and any other I/O error is one of the environment.
+/// `to` names the destination in the message.
 fn sorted(written: Result<Exported, ExportError>, to: &str) -> Result<Exported, CommandError> {
     match written {
         Err(ExportError::Io(e)) => {

@@ -1,4 +1,7 @@
 //! `growler store map`, `add`, `remove` and `split`: the owner's commands for a running store.
+//!
+//! A *cell* is an independent cluster within a store; a region is treated as one here. Its key is `None` if the store is a single
+//! cluster. A cell's *map* lists its nodes and partitions, and has *settled* when no change is in progress.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -128,7 +131,8 @@ impl Location {
 }
 
 impl Connection {
-    /// Sends a request to a running `growler store`, and connects to the nodes that it has afterwards.
+    /// Sends a request to the `growler store` that runs in `data`, and creates admin clients for the nodes that it has
+    /// afterwards. Without `data`, it uses this user's only store with a temporary directory.
     async fn open(data: Option<PathBuf>, request: &Request) -> anyhow::Result<Self> {
         let data = data.map_or_else(find_temporary, Ok)?;
         let nodes = control::request(&data, request).await?;
@@ -146,7 +150,7 @@ impl Connection {
         if self.nodes.iter().any(|status| status.node.region.is_some()) { "region" } else { "cell" }
     }
 
-    /// The prefix of a message about one cell or region.
+    /// The prefix of a message about one cell or region, as in `cell NAME: `. Empty for `None`.
     fn prefix(&self, cell: &Option<String>) -> String {
         cell.as_ref().map(|cell| format!("{} {cell}: ", self.noun())).unwrap_or_default()
     }

@@ -83,7 +83,8 @@ impl Listener {
         Ok(listener)
     }
 
-    /// The owner's next request, and the stream for its response.
+    /// Waits for a connection, and returns its request and the stream for the response. Fails if the peer is another user, or
+    /// sends no valid request in time.
     pub(super) async fn accept(&self) -> anyhow::Result<(Request, UnixStream)> {
         let (mut stream, _) = self.listener.accept().await?;
         // Check the peer too, since the socket's mode is restricted only after it has been created.

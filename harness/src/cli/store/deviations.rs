@@ -1,4 +1,6 @@
-//! `growler store --deviations`: the store behind a proxy that deviates at random.
+//! `growler store --deviations`: the store behind a proxy that injects deviations at random.
+//!
+//! A *deviation* is a rare behaviour that DynamoDB's documentation allows, such as a short page or a stale read.
 
 use anyhow::ensure;
 use growler_store::node::Style;
@@ -7,7 +9,8 @@ use growler_workloads::internal::{Effect, Kind, Policy, Rule};
 use crate::campaign::app::kinds;
 use crate::terminal::say;
 
-/// The proxy's policy for the kinds of deviation in `names`. `has_data` means that `--data` was given.
+/// The proxy's policy: to inject the kinds of deviation in `names` at random, and print them. Fails for an unknown name, for the
+/// quorum store, and for kinds that return stale data if `--data` was given (`has_data`).
 pub(super) fn policy(names: &[String], seed: u64, style: Style, has_data: bool) -> anyhow::Result<Policy> {
     ensure!(style == Style::Leader, "--deviations needs the leader store");
     let effects = kinds(names)?.into_iter().flat_map(Kind::effects).collect();

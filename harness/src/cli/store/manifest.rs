@@ -14,12 +14,12 @@ const FILE: &str = "nodes.json";
 
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) struct Manifest {
-    /// The number of founders of each cell or region.
+    /// The number of nodes that each cell or region was created with.
     pub(super) founders: usize,
     zones: Option<usize>,
     cells: Option<usize>,
     regions: Option<usize>,
-    /// The archive, unless it is the default one.
+    /// The directory for backups, unless it is the default one.
     pub(super) archive: Option<PathBuf>,
     /// All nodes, including removed ones, so that no name or port is used twice.
     pub(super) nodes: Vec<StoreNode>,
@@ -86,7 +86,7 @@ impl Manifest {
         Ok(is_used.then_some(manifest))
     }
 
-    /// Rejects options that contradict the recorded topology.
+    /// Fails if `--nodes` (`nodes`), or `--zones`, `--cells` or `--regions` (`given`), is set and differs from the manifest.
     pub(super) fn check(&self, nodes: Option<usize>, given: Topology) -> anyhow::Result<()> {
         let options = [
             ("nodes", nodes, Some(self.founders)),

@@ -153,7 +153,8 @@ impl NodeCommand {
         self.region.iter().rfind(|(name, _)| name == node).map(|(_, region)| region.as_str())
     }
 
-    /// Checks `--region` and `--archive` against the other options.
+    /// Validates `--region` and `--archive`. Both need the leader store. With regions, this node and its peers must share one,
+    /// and each node of another region needs an `--address`.
     fn check_regions(&self) -> anyhow::Result<()> {
         let is_leader = self.style == Style::Leader;
         ensure!(is_leader || self.archive.is_none(), "--archive: only the leader store makes backups");

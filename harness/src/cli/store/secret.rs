@@ -8,7 +8,8 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context, ensure};
 use growler_store::peer::Secret;
 
-/// `$XDG_STATE_HOME/growler/secret`, created on first use.
+/// Returns the path `growler/secret` under `$XDG_STATE_HOME` or `~/.local/state`, and creates the file on first use. Fails if it
+/// is not owned by this user, or if others have access to it.
 pub(super) fn default_file() -> anyhow::Result<PathBuf> {
     // The XDG specification says to ignore relative paths.
     let state = std::env::var_os("XDG_STATE_HOME").map(PathBuf::from).filter(|path| path.is_absolute());

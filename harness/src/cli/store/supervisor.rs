@@ -67,7 +67,7 @@ impl<'a> Supervisor<'a> {
         }
     }
 
-    /// Serves the requests of the control socket, one at a time.
+    /// Serves the control socket's requests to list, add and remove nodes, one at a time. It never returns.
     async fn serve(&self) {
         let Some(listener) = &self.listener else { return std::future::pending().await };
         loop {

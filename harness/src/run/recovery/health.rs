@@ -51,8 +51,9 @@ impl Step {
         matches!(self, Self::Process | Self::Responds { .. }).then(|| "its probe did not finish".to_owned())
     }
 
-    /// Derives a step from the nodes' responses to one trial request. `is_owed` means that every node must serve it.
-    /// `None` unless some node served it, and all others rejected it with the same error.
+    /// Derives a step from the nodes' responses to one trial request. If all served it, that is `Serves` when every node must
+    /// (`is_owed`), else `Responds`. If some served it and all others rejected it with the same error, it is `Responds`.
+    /// Otherwise `None`.
     fn of_responses(service: Service, responses: &[Result<(), RequestError>], is_owed: bool) -> Option<Self> {
         let mut errors = responses.iter().filter_map(|response| response.as_ref().err());
         let Some(first) = errors.next() else {
@@ -69,7 +70,8 @@ impl Step {
         is_usual.then(|| Self::Responds { service, rejection: Some(first.name.clone()) })
     }
 
-    /// What an error of this step's request says about the node.
+    /// Classifies an error of this step's request. For `Responds`, the rejection seen before the load is `Ok`, and any other
+    /// error is a failure with an obstacle. For other steps, every error counts against the node.
     fn judge(&self, error: RequestError) -> Result<(), Failure> {
         let Self::Responds { rejection, .. } = self else { return Err(Failure { error, obstacle: None }) };
         if rejection.as_ref() == Some(&error.name) {
@@ -88,7 +90,8 @@ struct Failure {
 }
 
 impl From<Unhealthy> for Failure {
-    /// Converts a failed probe. Like a refused connection, it may only mean that a busy machine slows the node's start.
+    /// Converts a failed probe to an error named `timeout` or `unhealthy`, with an obstacle if its result is unknown. Like a
+    /// refused connection, the error may only mean that a busy machine slows the node's start.
     fn from(unhealthy: Unhealthy) -> Self {
         let name = if matches!(unhealthy, Unhealthy::Silent(_)) { "timeout" } else { "unhealthy" };
         let is_unknown = matches!(unhealthy, Unhealthy::Unknown(_));
@@ -192,7 +195,8 @@ impl HealthChecks {
     }
 }
 
-/// Repeats the steps until all pass in a row.
+/// Runs the steps in order until all pass in a row; after a failure it pauses and starts over. `report` gets each error, and
+/// each change of the obstacle.
 async fn until_passed<F: Future<Output = Result<(), Failure>>>(
     steps: &[Step],
     run: impl Fn(Step) -> F,

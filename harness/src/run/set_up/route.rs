@@ -64,7 +64,8 @@ impl Run {
         whole_run.min(deadline.max(START_PATIENCE))
     }
 
-    /// Chooses the probes of each node's health, and logs what they cannot show. None if the clients' requests show it.
+    /// Chooses the probes of each node's health, and logs the nodes whose health or readiness they cannot show. `None` without
+    /// a cluster file, or if every node serves every request, which shows its health.
     pub(super) async fn health_checks(
         &self,
         system: &System,
@@ -125,7 +126,8 @@ impl Run {
         outcome
     }
 
-    /// Notes what growler cannot check because the whole cluster has one shared endpoint.
+    /// Records warnings about what the run cannot check: because the cluster has one shared endpoint, or because killed
+    /// containers keep their unsynced writes.
     fn note_unchecked(&mut self) {
         let Some(file) = self.spec.target.cluster() else { return };
         let has_foreign_agents = file.has_agents() && !file.is_ours();

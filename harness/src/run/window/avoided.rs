@@ -3,8 +3,8 @@
 //! A *window* is one of the consecutive runs of a *watch* (`growler watch`). An endpoint is *avoided* if it keeps failing while
 //! others do not, and then gets only probes.
 //!
-//! Without a violation, it ends as `environment`. Its reason, its report and `outages` in `test.json` give the outage's
-//! whole length, with any part in earlier windows. Under eventual consistency it has no final reads, because a failed
+//! A window with an outage and no violation ends as `environment`. Its reason, its report and `outages` in `test.json` give the
+//! outage's whole length, with any part in earlier windows. Under eventual consistency it has no final reads, because a failed
 //! endpoint may hold the only copy of a write.
 
 use std::sync::Arc;
@@ -23,7 +23,8 @@ use crate::run::recovery::Probes;
 const HOLD_MAX: Duration = Duration::from_secs(10);
 
 impl Run {
-    /// In a watch: keeps the load away from the avoided endpoints from now on, and reports the online monitor's alarm.
+    /// In a watch, spawns two tasks in `tasks`: one keeps the load away from the avoided endpoints, and one reports a violation
+    /// that is found during the load to the watch's listener. Does nothing outside a watch.
     pub(in crate::run) fn follow_watch(&self, load: &Arc<Load>, control: &Control, tasks: &mut JoinSet<()>) {
         let Some((_, tenancy)) = &self.window else { return };
         let (load, mut avoided) = (Arc::clone(load), tenancy.health.follow_avoided());
@@ -64,7 +65,8 @@ impl Run {
         }
     }
 
-    /// Probes every node in use until it serves. Starts again without an endpoint that a watch begins to avoid meanwhile.
+    /// Measures the recovery at the end of the load: probes every node in use until it serves, the deadline passes or the run
+    /// is interrupted. In a watch, it starts over whenever the set of avoided endpoints changes.
     pub(crate) async fn probe_all(&self, probes: &Probes) -> Round {
         let (began, interrupt) = (self.clock.now(), &self.interrupt);
         let Some((_, tenancy)) = &self.window else {

@@ -37,7 +37,7 @@ pub(crate) struct Unchecked {
     /// Whether its set-up succeeded.
     pub(crate) had_load: bool,
     pub(crate) had_outage: bool,
-    /// Whether a cap ended its load.
+    /// Whether a spending cap ended its load.
     pub(crate) was_capped: bool,
     /// Whether one of its files could not be written.
     pub(crate) lacks_files: bool,
@@ -75,7 +75,8 @@ impl Unchecked {
         }
     }
 
-    /// Checks the window and writes its report, in a child process. Dropping the future kills the child.
+    /// Checks the window and writes its report, in a child process. If there are anomalies, it then saves their requests and
+    /// responses. Dropping the future kills the child.
     pub(crate) async fn check(self) -> anyhow::Result<Results> {
         let program = crate::platform::own_executable().context("growler cannot find its own executable")?;
         let mut command = Command::new(program);
@@ -107,7 +108,7 @@ impl Unchecked {
         .await?)
     }
 
-    /// Adds the requests and responses of the findings to the directory, and to its report.
+    /// Writes the requests and responses behind the anomalies in `results` to the window's directory, and rewrites its report.
     fn keep_exchanges(&self, results: &Results) -> anyhow::Result<()> {
         let Some(end::Exchanges { log, secrets }) = &self.exchanges else { return Ok(()) };
         let events = read_history(&self.folder.history())?.events;
@@ -122,7 +123,8 @@ impl Unchecked {
     }
 }
 
-/// The child's part: checks the window in `folder`, and writes its verdict and report.
+/// The child's part: reads the record from standard input, checks the window in `folder`, writes its verdict and report there,
+/// and prints the results as JSON.
 pub(crate) fn check_window(mut spec: TestSpec, folder: &Path) -> Result<Verdict, CommandError> {
     let input = std::io::read_to_string(std::io::stdin()).context("cannot read standard input").usage()?;
     let record: Record =

@@ -63,7 +63,7 @@ pub(super) fn have_agents(nodes: &BTreeMap<String, Node>) -> bool {
     nodes.values().any(|node| node.agent().is_some())
 }
 
-/// Parses a rendered `ip`.
+/// Parses a node's rendered `ip` setting: IP addresses separated by whitespace. Rejects loopback and unspecified ones.
 pub(super) fn parse_addresses(text: &str) -> anyhow::Result<Vec<IpAddr>> {
     let mut addresses = Vec::new();
     for word in text.split_whitespace() {

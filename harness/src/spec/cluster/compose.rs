@@ -62,13 +62,13 @@ pub(super) fn agent_keys() -> AgentKeys {
     }
 }
 
-/// The name of a service's container in the copy.
+/// The name of a service's container in growler's copy of the stack, whose Compose project is `project`.
 pub(crate) fn container_name(project: &str, service: &str) -> String {
     format!("{project}-{service}")
 }
 
 impl Variables {
-    /// Adds the variables of a service in this Compose project.
+    /// Sets the template variables `project` and `container`, for this node's service in the Compose project `project`.
     pub(crate) fn in_project(self, project: &str) -> Self {
         let container = container_name(project, &self.own.node);
         Self { project: Some(project.to_owned()), container: Some(container), ..self }

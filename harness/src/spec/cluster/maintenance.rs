@@ -25,7 +25,7 @@ pub(crate) struct Maintenance {
 }
 
 impl Maintenance {
-    /// The mean pause between its runs.
+    /// The mean pause between two runs of the command: `every`, or its default.
     pub(crate) fn pause(&self) -> Duration {
         self.every.unwrap_or(EVERY)
     }

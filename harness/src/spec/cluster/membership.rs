@@ -51,7 +51,7 @@ impl MembershipCommands {
 }
 
 impl ClusterFile {
-    /// Each node's zone or cell, where it has one.
+    /// Maps each node's name to the field that `label` selects, its zone or its cell. Nodes without one are left out.
     pub(crate) fn labels(&self, label: fn(&Node) -> &Option<String>) -> BTreeMap<String, String> {
         self.nodes.iter().filter_map(|(name, node)| Some((name.clone(), label(node).clone()?))).collect_tree()
     }
@@ -68,8 +68,8 @@ impl ClusterFile {
         file
     }
 
-    /// What the file lacks for `need`, if that concerns membership, replacement, splits, zones, cells or regions. `None` if it
-    /// lacks nothing, and for any other capability.
+    /// A phrase that names what the file lacks for the capability `need`, if that concerns membership, replacement, splits,
+    /// zones, cells or regions. `None` if it lacks nothing, and for any other capability.
     pub(super) fn lacks_for_shape(&self, need: Capability) -> Option<&'static str> {
         let commands = &self.membership;
         let can_lose_one = |labels: BTreeMap<String, String>| {

@@ -54,7 +54,7 @@ pub(crate) enum HealCheck<'a> {
 }
 
 impl OwnFault {
-    /// Whether its commands depend on a node, and so run once for each target.
+    /// Whether `begin` or `end` uses a node's template variables, so that they run once for each target node.
     pub(crate) fn is_per_node(&self) -> bool {
         names_node(&self.begin) || names_node(&self.end)
     }

@@ -27,7 +27,7 @@ use super::template_context::names_node;
 use super::{CLIENT, ClusterFile, Lifecycle, Member, Text, Variables, Written};
 use crate::mechanism::Mechanism;
 
-/// What only the leader serves.
+/// The value of `leader-only`: whether only the leader serves all requests, or only writes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
 #[serde(try_from = "toml::Value")]
 pub(crate) enum LeaderOnly {
@@ -59,7 +59,7 @@ pub(crate) struct SharedEndpoint {
     pub(crate) leads_to_leader: bool,
 }
 
-/// Whether this workload would take a follower's rejection for a wrong response.
+/// Whether this workload checks error responses too, as `api` does, so that it would report a follower's rejection as wrong.
 pub(crate) fn judges_errors(workload: &Description) -> bool {
     matches!(table_kind(workload), Some(TableKind::Generated { .. }))
 }
@@ -155,7 +155,8 @@ impl ClusterFile {
         places
     }
 
-    /// Rejects a workload that would blame the system for what the route does.
+    /// Rejects a workload that cannot work over this route: `cart` behind a top-level `endpoint`, or one that checks error
+    /// responses, with `leader-only` and faults.
     pub(crate) fn check_route(&self, workload: &Description, has_faults: bool) -> anyhow::Result<()> {
         let name = workload.name;
         let is_shared = self.shared_endpoint.as_ref().is_some_and(|shared| shared.is_declared);
@@ -172,7 +173,8 @@ impl ClusterFile {
         Ok(())
     }
 
-    /// Whether several replicas serve clients, and the final reads cannot choose among them.
+    /// Whether several nodes are behind a top-level `endpoint` that does not lead to the leader, so that the final reads cannot
+    /// choose a replica.
     pub(crate) fn hides_replicas(&self) -> bool {
         self.nodes.len() > 1
             && self
@@ -205,7 +207,8 @@ impl ClusterFile {
         self.shared_endpoint.as_ref().map_or(&self.nodes[node].endpoint, |shared| &shared.template)
     }
 
-    /// The endpoints that clients use, with example addresses for ports that are not chosen yet.
+    /// The URLs that clients use: the shared endpoint, or else one for each node. Ports that are not chosen yet get example
+    /// addresses, and with `compose` the host is 127.0.0.1.
     pub(crate) fn client_urls(&self) -> Vec<String> {
         let count = if self.shared_endpoint.is_some() { 1 } else { self.nodes.len() };
         self.nodes
@@ -215,7 +218,7 @@ impl ClusterFile {
             .collect()
     }
 
-    /// Like `client_urls`, and also the nodes' own endpoints, which only probes use.
+    /// All URLs that growler connects to: `client_urls` and, behind a shared endpoint, the nodes' own, which only probes use.
     pub(crate) fn urls(&self) -> Vec<String> {
         let mut urls = self.client_urls();
         if self.shared_endpoint.is_some() {

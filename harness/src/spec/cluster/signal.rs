@@ -8,7 +8,7 @@ use serde::{Deserialize, Deserializer};
 const UNSUITABLE: [Signal; 6] =
     [Signal::SIGKILL, Signal::SIGSTOP, Signal::SIGTSTP, Signal::SIGTTIN, Signal::SIGTTOU, Signal::SIGCONT];
 
-/// Reads a signal's name, with or without `SIG`.
+/// Deserializes a signal's name, with or without `SIG`. Rejects unknown names, and signals that cannot stop a process gracefully.
 pub(super) fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Signal>, D::Error> {
     let name = String::deserialize(deserializer)?;
     match format!("SIG{}", name.strip_prefix("SIG").unwrap_or(&name)).parse::<Signal>() {

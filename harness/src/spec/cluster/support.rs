@@ -15,8 +15,8 @@ pub(crate) fn needs(kind: &str) -> &'static [Capability] {
 }
 
 impl ClusterFile {
-    /// The mechanisms that a run with these kinds of fault sets up. Namespaces are always included if the file has
-    /// them, because the nodes' addresses depend on them.
+    /// The file's mechanisms that a run with these kinds of fault sets up on this machine; none with agents. Namespaces are
+    /// always included, because the nodes' addresses depend on them, and so are disks if the run has crash points.
     pub(crate) fn mechanisms_for(&self, kinds: &[String]) -> Vec<Mechanism> {
         let is_needed = |mechanism: &Mechanism| {
             let mut needed = kinds.iter().flat_map(|kind| needs(kind));
@@ -32,7 +32,8 @@ impl ClusterFile {
         if self.has_agents() { &[] } else { &self.mechanisms }
     }
 
-    /// Why this machine cannot inject this kind of fault, if it cannot.
+    /// Probes the file's mechanisms that this kind of fault needs, and returns why the first one does not work on this machine.
+    /// `None` if all work, or none is needed here.
     pub(crate) fn unavailable(&self, kind: &str) -> Option<Unavailable> {
         let mechanisms = needs(kind).iter().filter_map(|need| Mechanism::of(*need));
         mechanisms
@@ -46,7 +47,8 @@ impl ClusterFile {
         lacking.map(|why| format!("{}: {why}", self.path.display()))
     }
 
-    /// Whether some node's endpoint is a gateway (`listen-port`), which hides the process that its agent controls.
+    /// Whether some node's endpoint is a gateway (`listen-port`), which hides the process that its agent controls. False if the
+    /// cluster has a shared endpoint.
     pub(crate) fn has_gateways(&self) -> bool {
         self.shared_endpoint.is_none()
             && self.nodes.values().any(|node| node.agent().is_some_and(|keys| keys.listen_port.is_some()))
@@ -106,7 +108,7 @@ impl ClusterFile {
         }
     }
 
-    /// Whether growler can see that this node is dead or paused.
+    /// Whether growler has a way to tell if this node is dead or paused: its process, an agent, `status` or an endpoint.
     fn shows_state(&self, node: &str) -> bool {
         match &self.nodes[node].lifecycle {
             Lifecycle::Process(_) | Lifecycle::Agent(_) => true,

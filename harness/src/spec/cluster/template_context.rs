@@ -77,7 +77,8 @@ impl Member {
 }
 
 impl Variables {
-    /// The context of the member at `index`, from 0. `members` has the addresses that it must use.
+    /// The variables of the node at `index` (from 0) in `members`, which has the addresses as that node must use them. The array
+    /// holds the paths of its data directory, its log, the shared directory and this program.
     pub(crate) fn of(
         members: Vec<Member>,
         index: usize,
@@ -108,7 +109,7 @@ impl Variables {
         Self { duration: Some(seconds), ..self.clone() }
     }
 
-    /// Keeps only these other nodes among its peers and members.
+    /// Removes from `peers` and `members` the nodes whose names `is_member` rejects. This node itself always stays.
     pub(crate) fn retain(&mut self, is_member: impl Fn(&str) -> bool) {
         self.peers.retain(|peer| is_member(&peer.node));
         self.members.retain(|member| member.node == self.own.node || is_member(&member.node));
@@ -119,7 +120,7 @@ impl Variables {
         Path::new(&self.shared).join(format!("{}.upgraded", self.own.node))
     }
 
-    /// A context with example addresses, for checking templates.
+    /// The variables of the node at `index` (from 0) in `names`, with dummy addresses and paths, for validating templates.
     pub(super) fn example(names: &[String], index: usize, ports: &Ports, vars: &Vars) -> Self {
         let ip = Ipv4Addr::LOCALHOST;
         let address: Addresses = ports.keys().map(|port| (port.clone(), SocketAddr::from((ip, 1)))).collect();
@@ -142,7 +143,7 @@ impl Variables {
     }
 }
 
-/// Whether a template uses a variable of the node for which it is rendered.
+/// Whether a template uses a variable whose value differs from node to node, such as `node`, `address` or `data`.
 pub(super) fn names_node(template: &str) -> bool {
     uses_any(template, &OF_NODE)
 }

@@ -20,7 +20,7 @@ pub(super) fn render(template: &str, context: Value) -> anyhow::Result<Result<St
     with_stack_for(template, || environment().render_str(template, context))
 }
 
-/// Whether a template uses any of these variables.
+/// Whether a template uses any of these variables. False if it is malformed or too large.
 pub(super) fn uses_any(template: &str, variables: &[&str]) -> bool {
     let used = with_stack_for(template, || {
         environment().template_from_str(template).map(|template| template.undeclared_variables(false))
@@ -52,7 +52,7 @@ fn with_stack_for<T: Send>(template: &str, work: impl FnOnce() -> T + Send) -> a
     })
 }
 
-/// An upper bound of the engine's recursion: the `elif` branches, and the tokens of the longest tag.
+/// An upper bound of the engine's recursion depth: the number of `elif` branches plus the number of tokens in the longest tag.
 fn depth(template: &str) -> usize {
     let mut elifs = 0;
     let mut longest = 0;
@@ -82,7 +82,8 @@ fn after<'t>(text: &'t str, end: &str) -> &'t str {
     text.split_once(end).map_or("", |(_, rest)| rest)
 }
 
-/// The number of names, literals and operators in a tag, and the text from its end.
+/// Scans a tag whose opening delimiter precedes `rest`. Returns its number of names, literals and operators, and the remaining
+/// text from the `closing` delimiter on, which is empty if the tag is not closed.
 fn scan_tag<'t>(mut rest: &'t str, closing: &str) -> (usize, &'t str) {
     let mut open_braces = 0_usize;
     let mut tokens = 0;

@@ -14,7 +14,8 @@ use super::{Lifecycle, Maintenance, NetworkKind, Node, Ports, Text, Variables, W
 use crate::mechanism::Mechanism;
 
 impl Written {
-    /// Validates the nodes. `example` gives the variables of the node at an index.
+    /// Validates the nodes, and returns them by name with the defaults of `[node]` applied. `text` is the file's source, for
+    /// errors. `example` gives the example variables of the node at an index, with these ports.
     pub(super) fn nodes(
         &self,
         text: &Text<'_>,
@@ -58,7 +59,7 @@ impl Written {
         Ok(())
     }
 
-    /// Validates the maintenance commands, for every node.
+    /// Validates the `[maintenance.NAME]` commands for every node, and returns them by name.
     pub(super) fn maintenance(
         &self,
         text: &Text<'_>,

@@ -31,7 +31,7 @@ enum Var {
 }
 
 impl Var {
-    /// Parses a value of the same type. The error names the type.
+    /// Parses `text` as a value of the same type as `self`. The error names the expected type.
     fn parse_like(&self, text: &str) -> Result<Self, &'static str> {
         match self {
             Self::Boolean(_) => text.parse().map(Self::Boolean).map_err(|_| "true or false"),
@@ -56,7 +56,8 @@ impl Var {
 pub(crate) struct Vars(BTreeMap<String, Var>);
 
 impl Vars {
-    /// These defaults, overridden by the values of `--var`.
+    /// Overrides these defaults with the values of `--var`, and registers the secrets among all values for redaction. Fails for
+    /// an invalid or undeclared name, or a value of the wrong type.
     pub(super) fn with(mut self, given: &[(String, String)]) -> anyhow::Result<Self> {
         let is_identifier = |name: &str| {
             name.starts_with(char::is_alphabetic) && name.chars().all(|c| is_name_character(c) || c == '_')
@@ -99,7 +100,8 @@ impl Vars {
         Secrets::of_templates(self.secret_set())
     }
 
-    /// Renders the file's `client`. Without variables it is no template: older files may have braces in it.
+    /// Renders the cluster file's `client` command with `vars`. If the file has no parameters, the command is returned
+    /// unchanged, since older files may have literal braces in it.
     pub(super) fn fill_client(&self, command: String) -> anyhow::Result<String> {
         if self.0.is_empty() {
             return Ok(command);

@@ -108,8 +108,8 @@ impl WrittenNode {
         }
     }
 
-    /// Validates the commands of a node without `agent`, and returns how it is started and stopped. The parameters are as in
-    /// `checked`.
+    /// Validates the commands of a node without `agent`, and returns how it is started and stopped. `at` is its position in the
+    /// file, for errors. Its templates must render with the example `place`.
     fn lifecycle(&self, text: &Text<'_>, at: &str, place: &Variables) -> anyhow::Result<Lifecycle> {
         let node = &place.own.node;
         if [&self.pid, &self.cgroup, &self.ip, &self.logs].iter().any(|key| key.is_some())

@@ -12,7 +12,7 @@ use toml::de::{DeTable, DeValue};
 /// A larger file is not read for a hint.
 const BYTES_MAX: u64 = 1 << 20;
 
-/// The TOML files that users write.
+/// A kind of TOML file that users write.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum FileKind {
     Suite,
@@ -38,7 +38,7 @@ impl FileKind {
         Self::of_text(&std::fs::read_to_string(path).ok()?)
     }
 
-    /// Says what the file is, and which command takes it.
+    /// A sentence that says that the file `name` is of this kind, and gives the command that takes it.
     pub(crate) fn advice(self, name: &str) -> String {
         let (kind, verb, command): (_, _, &[&str]) = match self {
             Self::Suite => ("suite", "run", &["suite", name]),
@@ -49,7 +49,8 @@ impl FileKind {
     }
 }
 
-/// Replaces the error about a file that could not be read as a history, if it is another of growler's files.
+/// The error to report for a `path` that could not be read as a history: advice if it is a suite file, a cluster file or another
+/// file of a result directory, and otherwise `error` itself.
 pub(crate) fn with_advice_on_history(path: &Path, error: impl Into<anyhow::Error>) -> anyhow::Error {
     let name = path.display().to_string();
     if let Some(kind) = FileKind::of_file(path) {

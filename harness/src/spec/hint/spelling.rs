@@ -8,12 +8,13 @@ const LETTERS_MIN: usize = 3;
 /// A word of at least this length may be two edits from a name, and a shorter word only one.
 const LETTERS_FOR_TWO_EDITS: usize = 8;
 
-/// The word in lower case, with hyphens for underscores.
+/// The word trimmed and in lower case, with hyphens for underscores.
 pub(super) fn normalised(word: &str) -> String {
     word.trim().to_lowercase().replace('_', "-")
 }
 
-/// The names with the fewest edits from a normalised word, or else those that it abbreviates.
+/// The names with the fewest edits from a normalised word, if any is within one or two edits. Otherwise those that it
+/// abbreviates, which may be none.
 pub(super) fn corrections<'n>(word: &str, names: &[&'n str]) -> Vec<&'n str> {
     let fewest = names.iter().filter_map(|name| edits(word, name)).min();
     let names = names.iter().copied();
@@ -43,7 +44,8 @@ fn likeness(word: &str, name: &str) -> f64 {
     word.split(['-', ' ']).map(best_match).sum()
 }
 
-/// The number of insertions, deletions, replacements and swaps from the word to the name, if they are few.
+/// The number of insertions, deletions, replacements and swaps from the word to the name. `None` if that exceeds the limit: two
+/// for a long word, zero if both are very short, and otherwise one.
 fn edits(word: &str, name: &str) -> Option<usize> {
     let name = normalised(name);
     let letters = word.chars().count();

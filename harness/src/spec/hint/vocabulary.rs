@@ -92,7 +92,8 @@ const VALUES: &[Entry] = &[
     (&["plans"], &["recipes"]),
 ];
 
-/// The one of `names` that a normalised word stands for, if any.
+/// Translates another tool's term `word` (lower case, with hyphens) to growler's name for it, if that is among `names`. The
+/// result has at most one element.
 pub(super) fn translations<'n>(topic: Topic<'_>, word: &str, names: &[&'n str]) -> Vec<&'n str> {
     let entries = match topic {
         Topic::Command => COMMANDS,

@@ -12,12 +12,12 @@ use wildmatch::WildMatch;
 
 use crate::spec::{API, TestOptions, sweep_of};
 
-/// Whether `--case` has a pattern, and not the id of one case.
+/// Whether a value of `--case` is a pattern (it contains `*` or `{`), and not the id of one case.
 pub(crate) fn is_pattern(text: &str) -> bool {
     text.contains(['*', '{'])
 }
 
-/// The cases of the sweep that an id or a pattern names. There is at least one.
+/// The ids of the sweep's cases that match an id or a pattern. Fails if the pattern is malformed or nothing matches.
 pub(crate) fn matching_cases(pattern: &str) -> anyhow::Result<BTreeSet<String>> {
     let expanded = expand_case_pattern(pattern).map_err(|why| anyhow!("the pattern `{pattern}` {why}"))?;
     let (wildcards, exact): (BTreeSet<_>, BTreeSet<_>) =
@@ -50,7 +50,8 @@ fn advice_on_id(id: &str) -> String {
     }
 }
 
-/// Builds the workload's plan of cases from `--case` and the baseline. A pattern also narrows the gate to its cases.
+/// Builds the `CasePlan`, which says which cases `api` runs, skips and records, from `--case` and the baseline. A pattern also
+/// narrows `gate` to its cases. Fails if `--case` matches nothing or conflicts with another option.
 pub(super) fn case_plan(
     options: &TestOptions,
     mut gate: Option<&mut Gate>,
@@ -112,7 +113,8 @@ fn select(case: &str, options: &TestOptions, plan: &mut CasePlan) -> anyhow::Res
 }
 
 /// Decides whether time or the last case ends the load. Without `--time`, a pattern runs all its cases. So does a
-/// baseline update, except on AWS, where that would cost money unexpectedly.
+/// baseline update, except on AWS, where that would cost money unexpectedly. With a spending cap, such a run is `Capped`
+/// instead of `Whole`.
 fn extent(options: &TestOptions) -> Extent {
     let is_on_aws = options.endpoint.iter().any(|url| is_aws_host(url));
     let wants_all = match &options.case {

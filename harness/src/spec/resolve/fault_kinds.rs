@@ -100,7 +100,7 @@ pub(super) fn possible(
     Ok((can, skipped))
 }
 
-/// Whether a proxy can read the requests of an external client.
+/// Whether all of the target's client URLs are `http://`, so that a proxy can read the requests of an external client.
 fn is_plain_http(target: &Target) -> bool {
     let urls = match target {
         Target::Bundled(_) => Vec::new(),
@@ -131,7 +131,8 @@ fn store_lacks(need: Capability, store: &Store) -> Option<&'static str> {
     }
 }
 
-/// Rejects faults that could together destroy a majority of some item's replicas.
+/// Rejects a kind of fault that corrupts data together with one that changes membership: the two could destroy a majority of
+/// some item's replicas.
 pub(super) fn check_combination(kinds: &[String]) -> anyhow::Result<()> {
     let pair = Property::Corrupts.first_of(kinds).zip(Property::ChangesMembers.first_of(kinds));
     if let Some((corrupt, other)) = pair {

@@ -13,7 +13,8 @@ use crate::spec::{ClusterFile, Maintenance, What};
 const NONE: &str = "none";
 
 /// Selects a run's maintenance commands from the `names` of `--maintenance`. Without names, a run with faults on nodes
-/// that growler starts gets all that allow its workload, and any other run gets none.
+/// that growler starts gets all that allow its workload, and any other run gets none. The name `none` selects none. Fails for
+/// a name that is unknown or whose command excludes the workload.
 pub(super) fn select(
     file: Option<&ClusterFile>,
     names: &[String],

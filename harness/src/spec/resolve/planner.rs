@@ -86,7 +86,8 @@ pub(super) fn enable_crash_points(spec: &mut TestSpec) {
     }
 }
 
-/// A sentence that says why a run lacks the crash points that its cluster file asks for, if it does.
+/// If the cluster file has `disks` and the run would use crash points, but this machine does not support them, a sentence that
+/// says why.
 pub(crate) fn missing_crash_points(spec: &TestSpec) -> Option<String> {
     spec.target
         .cluster()
@@ -134,7 +135,8 @@ fn keeps_random_planner(spec: &TestSpec) -> Option<&'static str> {
     causes.into_iter().find_map(|(applies, cause)| applies.then_some(cause))
 }
 
-/// Whether a baseline was recorded under the random planner. One of `api` always is, since its cases decide the run's length.
+/// Whether a baseline calls for the random planner: it is from an older release, is one of `api` (whose cases decide the run's
+/// length), or was recorded under that planner although a scenario applies to this run.
 fn has_timed_faults(gate: &Gate, spec: &TestSpec) -> bool {
     // A run without scenarios records that planner too, although it had the flexible duration.
     let chose_clock = gate.record.planner == Some(Planner::Random) && has_applicable_scenario(spec);

@@ -17,7 +17,8 @@ pub(in crate::spec::cluster) fn is_compose_file(path: &Path) -> bool {
     path.extension().is_some_and(|extension| extension == "yaml" || extension == "yml")
 }
 
-/// Prints a draft on standard output, and returns the error that says what to do with it.
+/// Prints a draft for the compose file at `path` on standard output, and returns an error that says what to do with it. If the
+/// compose file cannot be read, it returns that error instead.
 pub(in crate::spec::cluster) fn print_draft(path: &Path) -> anyhow::Error {
     let project = match block_on(read_project(path)) {
         Ok(project) => project,
@@ -65,8 +66,9 @@ fn section(service: &str) -> String {
     if service.contains('.') { format!("[nodes.\"{service}\"]") } else { format!("[nodes.{service}]") }
 }
 
-/// The largest group of services whose names differ only in their digits, such as `scylla1` and `scylla2`. Without such a group,
-/// it is those with one image. An image alone misleads, since an init service or a client often shares that of the nodes.
+/// Guesses which services are nodes: the largest group whose names differ only in digits and separators, such as `scylla1` and
+/// `scylla2`, else the largest group with one image. Services whose completion others wait for are skipped. Names come first,
+/// since an init service or a client often shares the nodes' image.
 fn guess_nodes(services: &Map<String, Value>) -> Vec<&str> {
     let is_job = |name: &str| {
         services
