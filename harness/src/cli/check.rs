@@ -391,14 +391,16 @@ impl CheckCommand {
     ) -> Result<(), CommandError> {
         let Err(error) = result else { return Ok(()) };
         let how = Interpretation { format: self.format, order: self.order, ..Interpretation::default() };
-        let place = growler_checker::accounting::event_of(&error).and_then(|index| {
+        let location = growler_checker::accounting::event_of(&error).and_then(|index| {
             // This fallback loads the whole file, so it is not used for a long history.
             let in_any_format =
                 || growler_results::locate::event(&self.history, self.format, self.order, index);
             how.locate(&self.history, index).or_else(|| loaded.long().is_none().then(in_any_format)?)
         });
-        let context = place
-            .map_or_else(|| self.no_history(model), |place| format!("{place}: not a valid {model} history"));
+        let context = location.map_or_else(
+            || self.no_history(model),
+            |location| format!("{location}: not a valid {model} history"),
+        );
         Err(error).context(context).usage()
     }
 

@@ -172,8 +172,10 @@ impl DoctorCommand {
             && !processes.is_incomplete
             && log_health.error.is_none()
             && client.as_ref().is_none_or(|client| client.works);
-        let told = is_sound && !trials.iter().any(failed) && std::fs::remove_dir_all(&logs).is_ok();
-        let logs = if told { String::new() } else { format!("; their logs are in {}", logs.display()) };
+        let are_logs_removed =
+            is_sound && !trials.iter().any(failed) && std::fs::remove_dir_all(&logs).is_ok();
+        let logs =
+            if are_logs_removed { String::new() } else { format!("; their logs are in {}", logs.display()) };
         if self.json {
             super::print_json(&json!({
                 "nodes": nodes, "leaders": leaders, "client": client, "faults": trials, "troubles": troubles,

@@ -244,30 +244,30 @@ impl Text<'_> {
         format!("{}:{}", self.name, toml_file::line_of(self.text, what))
     }
 
-    /// Checks that the template of the key `what` renders with a node's variables, `place`. Returns it unrendered.
+    /// Checks that the template of the key `what` renders with a node's `variables`. Returns it unrendered.
     fn template(
         &self,
         what: &str,
         text: Option<Spanned<String>>,
-        place: &Variables,
+        variables: &Variables,
     ) -> anyhow::Result<Option<String>> {
         let Some(text) = text else { return Ok(None) };
-        place.fill(text.get_ref()).with_context(|| format!("{}: {what}", self.at(&text)))?;
+        variables.fill(text.get_ref()).with_context(|| format!("{}: {what}", self.at(&text)))?;
         Ok(Some(text.into_inner()))
     }
 
-    /// Checks that the probe of the key `what` is valid with a node's variables, `place`, and returns it. `has_log` means that
+    /// Checks that the probe of the key `what` is valid with a node's `variables`, and returns it. `has_log` means that
     /// growler keeps the node's log.
     fn condition(
         &self,
         what: &str,
         condition: Option<Spanned<Condition>>,
-        place: &Variables,
+        variables: &Variables,
         has_log: bool,
     ) -> anyhow::Result<Option<Condition>> {
         let Some(condition) = condition else { return Ok(None) };
         let at = || format!("{}: {what}", self.at(&condition));
-        condition.get_ref().check(place, has_log).with_context(at)?;
+        condition.get_ref().check(variables, has_log).with_context(at)?;
         Ok(Some(condition.into_inner()))
     }
 }

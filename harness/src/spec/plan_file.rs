@@ -145,9 +145,9 @@ fn ignored_fields(plan: &Value) -> Vec<String> {
         let kind = fault["fault"].as_str().unwrap_or_default();
         let Some(fields) = detail_fields(kind) else { continue };
 
-        let place = format!("fault {index} ({kind})");
-        warnings.extend(unknown_fields(fault, &FAULT_FIELDS, &place));
-        warnings.extend(unknown_fields(&fault["detail"], &fields, &format!("the detail of {place}")));
+        let location = format!("fault {index} ({kind})");
+        warnings.extend(unknown_fields(fault, &FAULT_FIELDS, &location));
+        warnings.extend(unknown_fields(&fault["detail"], &fields, &format!("the detail of {location}")));
     }
 
     let scenarios = plan["scenarios"].as_array().into_iter().flatten();
@@ -161,14 +161,14 @@ fn ignored_fields(plan: &Value) -> Vec<String> {
     warnings
 }
 
-/// A warning for each field of `object` that is not among `known`. `place` names the object in the warnings.
-fn unknown_fields(object: &Value, known: &[&str], place: &str) -> Vec<String> {
+/// A warning for each field of `object` that is not among `known`. `location` names the object in the warnings.
+fn unknown_fields(object: &Value, known: &[&str], location: &str) -> Vec<String> {
     let mut warnings = Vec::new();
     for (name, _) in object.as_object().into_iter().flatten() {
         if !known.contains(&name.as_str()) {
             let hint = proposal(name, known);
             warnings.push(format!(
-                "--plan: the unknown field `{}` in {place} is ignored; {hint}",
+                "--plan: the unknown field `{}` in {location} is ignored; {hint}",
                 name.escape_debug()
             ));
         }

@@ -181,8 +181,8 @@ fn arguments(given: &Path, run: &Path) -> Vec<OsString> {
     words.retain(|word| word != "--json" && word != "--");
 
     // An option's value may be the same word, as in `check set --model set`, so prefer an occurrence that follows no option.
-    let places = (1..words.len()).filter(|&at| words[at] == given.as_os_str());
-    if let Some(at) = places.min_by_key(|&at| words[at - 1].to_string_lossy().starts_with("--")) {
+    let positions = (1..words.len()).filter(|&at| words[at] == given.as_os_str());
+    if let Some(at) = positions.min_by_key(|&at| words[at - 1].to_string_lossy().starts_with("--")) {
         words.remove(at);
     }
     words.extend(["--json".into(), "--".into(), run.into()]);

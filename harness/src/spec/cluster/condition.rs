@@ -45,15 +45,15 @@ struct Table {
 }
 
 impl Condition {
-    /// Checks that the probe's templates render with a node's variables, `place`. A log probe is valid only with `has_log`, which
+    /// Checks that the probe's templates render with a node's `variables`. A log probe is valid only with `has_log`, which
     /// means that growler keeps the node's log.
-    pub(super) fn check(&self, place: &Variables, has_log: bool) -> anyhow::Result<()> {
+    pub(super) fn check(&self, variables: &Variables, has_log: bool) -> anyhow::Result<()> {
         match self {
             Self::Log(_) if !has_log => {
                 Err(anyhow!("a log probe needs a node that growler starts with `run`"))
             }
-            Self::Command(command) => place.fill(command).map(drop),
-            Self::Http(page) => page.matches(place, "").and(place.fill(&page.url)).map(drop),
+            Self::Command(command) => variables.fill(command).map(drop),
+            Self::Http(page) => page.matches(variables, "").and(variables.fill(&page.url)).map(drop),
             Self::Log(_) => Ok(()),
         }
     }
@@ -76,14 +76,14 @@ impl HttpProbe {
     }
 
     /// Whether the response body `text` has the expected line or JSON value. That value is a template, and is rendered with the
-    /// node's variables, `place`.
-    pub(crate) fn matches(&self, place: &Variables, text: &str) -> anyhow::Result<bool> {
+    /// node's `variables`.
+    pub(crate) fn matches(&self, variables: &Variables, text: &str) -> anyhow::Result<bool> {
         let (at, is) = match &self.expected {
             Expected::Line(texts) => {
                 let has_all = |line: &str| texts.iter().all(|text| line.contains(text));
                 return Ok(texts.is_empty() || text.lines().any(has_all));
             }
-            Expected::Json(at, is) => (at, place.fill(is)?),
+            Expected::Json(at, is) => (at, variables.fill(is)?),
         };
         let page: Value = serde_json::from_str(text).unwrap_or_default();
         Ok(page.pointer(at).is_some_and(|there| match there {

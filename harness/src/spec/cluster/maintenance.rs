@@ -30,13 +30,13 @@ impl Maintenance {
         self.every.unwrap_or(EVERY)
     }
 
-    pub(super) fn check(&self, place: &Variables, has_disks: bool) -> anyhow::Result<()> {
+    pub(super) fn check(&self, variables: &Variables, has_disks: bool) -> anyhow::Result<()> {
         ensure!(self.pause() >= EVERY_MIN, "`every` must be at least {EVERY_MIN:?}");
         ensure!(
             !has_disks || !uses_any(&self.run, &["data"]),
             "with disks, it cannot use `data`: it would outlive a power loss of its node; ask the server to do the work"
         );
-        place.fill(&self.run).map(drop).context("run")
+        variables.fill(&self.run).map(drop).context("run")
     }
 
     pub(crate) fn excludes(&self, workload: &str) -> bool {

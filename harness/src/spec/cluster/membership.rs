@@ -32,14 +32,14 @@ pub(crate) struct MembershipCommands {
 }
 
 impl MembershipCommands {
-    /// Checks that the commands render with a node's variables, `place`.
-    pub(super) fn check(&self, place: &Variables) -> anyhow::Result<()> {
+    /// Checks that the commands render with a node's `variables`.
+    pub(super) fn check(&self, variables: &Variables) -> anyhow::Result<()> {
         let changes = [("join", &self.join), ("leave", &self.leave), ("replace", &self.replace)];
         let others = [("split", &self.split), ("members", &self.members), ("placement", &self.placement)];
-        for (commands, via) in [(changes, Some(place.members[0].clone())), (others, None)] {
-            let place = Variables { via, ..place.clone() };
+        for (commands, via) in [(changes, Some(variables.members[0].clone())), (others, None)] {
+            let variables = Variables { via, ..variables.clone() };
             for (name, command) in commands {
-                command.iter().try_for_each(|command| place.fill(command).map(drop)).context(name)?;
+                command.iter().try_for_each(|command| variables.fill(command).map(drop)).context(name)?;
             }
         }
         Ok(())

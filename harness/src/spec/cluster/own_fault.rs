@@ -75,20 +75,20 @@ impl OwnFault {
         }
     }
 
-    /// Checks that the fault's commands and probes are valid with a node's variables, `place`. `has_log` means that growler keeps
+    /// Checks that the fault's commands and probes are valid with a node's `variables`. `has_log` means that growler keeps
     /// the node's log.
-    pub(super) fn check(&self, place: &Variables, has_log: bool) -> anyhow::Result<()> {
-        let place = &place.with_duration(1);
-        place.fill(&self.begin)?;
-        place.fill(&self.end)?;
-        self.proof.check(place, has_log)?;
+    pub(super) fn check(&self, variables: &Variables, has_log: bool) -> anyhow::Result<()> {
+        let variables = &variables.with_duration(1);
+        variables.fill(&self.begin)?;
+        variables.fill(&self.end)?;
+        self.proof.check(variables, has_log)?;
 
         let Some(probe) = &self.still_active else { return Ok(()) };
         ensure!(
             !matches!(probe, Condition::Log(_)),
             "`still-active` cannot be a log probe: a line stays in the log"
         );
-        probe.check(place, has_log)
+        probe.check(variables, has_log)
     }
 }
 

@@ -65,12 +65,12 @@ pub(crate) fn judges_errors(workload: &Description) -> bool {
 }
 
 impl Written {
-    /// Validates and returns the top-level `endpoint`, if there is one. It must render with the example variables `place`, and
+    /// Validates and returns the top-level `endpoint`, if there is one. It must render with the example `variables`, and
     /// use none that depends on the node.
     pub(super) fn shared_endpoint(
         &self,
         text: &Text<'_>,
-        place: &Variables,
+        variables: &Variables,
     ) -> anyhow::Result<Option<SharedEndpoint>> {
         let Some(endpoint) = &self.endpoint else { return Ok(None) };
         ensure!(
@@ -79,7 +79,7 @@ impl Written {
             text.at(endpoint)
         );
 
-        let template = text.template("endpoint", Some(endpoint.clone()), place)?;
+        let template = text.template("endpoint", Some(endpoint.clone()), variables)?;
         let leads_to_leader = self.leader_only == Some(LeaderOnly::Requests);
         Ok(template.map(|template| SharedEndpoint { template, is_declared: true, leads_to_leader }))
     }
@@ -103,9 +103,9 @@ impl ClusterFile {
             "`leader-only` needs an endpoint for each node, unless it is \"requests\" and the top-level `endpoint` leads to the leader"
         );
 
-        let places = self.distinct_places();
-        for (node, place) in self.nodes.values_mut().zip(places) {
-            if place.fill(&node.endpoint).ok() != place.fill(&template).ok() {
+        let examples = self.distinct_places();
+        for (node, variables) in self.nodes.values_mut().zip(examples) {
+            if variables.fill(&node.endpoint).ok() != variables.fill(&template).ok() {
                 continue;
             }
 
@@ -120,8 +120,8 @@ impl ClusterFile {
 
     fn common_endpoint(&self) -> Option<SharedEndpoint> {
         let mut urls = BTreeSet::new();
-        for (node, place) in self.nodes.values().zip(self.distinct_places()) {
-            urls.insert(place.fill(&node.endpoint).ok()?);
+        for (node, variables) in self.nodes.values().zip(self.distinct_places()) {
+            urls.insert(variables.fill(&node.endpoint).ok()?);
         }
 
         let template = self.nodes.values().next()?.endpoint.clone();
@@ -147,12 +147,12 @@ impl ClusterFile {
             ));
         }
 
-        let mut places = Vec::new();
+        let mut examples = Vec::new();
         for (index, name) in self.nodes.keys().enumerate() {
             let paths = [name, name, "shared", "growler"].map(str::to_owned);
-            places.push(Variables::of(members.clone(), index, paths, &self.vars));
+            examples.push(Variables::of(members.clone(), index, paths, &self.vars));
         }
-        places
+        examples
     }
 
     /// Rejects a workload that cannot work over this route: `cart` behind a top-level `endpoint`, or one that checks error
@@ -233,10 +233,10 @@ impl ClusterFile {
         let names: Vec<String> = self.nodes.keys().cloned().collect();
         let index = names.iter().position(|name| name == node)?;
 
-        let mut place = Variables::example(&names, index, &self.nodes[node].ports, &self.vars);
-        for member in place.members.iter_mut().chain(&mut place.peers).chain([&mut place.own]) {
+        let mut variables = Variables::example(&names, index, &self.nodes[node].ports, &self.vars);
+        for member in variables.members.iter_mut().chain(&mut variables.peers).chain([&mut variables.own]) {
             member.ip = self.nodes[&member.node].ip();
         }
-        place.fill(template).ok().map(|url| self.as_local(url))
+        variables.fill(template).ok().map(|url| self.as_local(url))
     }
 }

@@ -154,7 +154,7 @@ mod tests {
 
     #[test]
     fn no_chain_in_a_template_overflows_the_stack() {
-        let place = Variables::example(&["n1".to_owned()], 0, &Ports::new(), &Vars::default());
+        let variables = Variables::example(&["n1".to_owned()], 0, &Ports::new(), &Vars::default());
         let chains = [
             ("{{ index", " + index", " }}"),
             ("{{ '}}'", "|lower", " }}"),
@@ -167,13 +167,13 @@ mod tests {
         for (start, link, end) in chains {
             for length in [50, 100, 120, 248, 3_000, 100_000] {
                 let template = [start, &link.repeat(length), end].concat();
-                let is_rendered = place.fill(&template).is_ok();
+                let is_rendered = variables.fill(&template).is_ok();
                 names_node(&template);
                 assert_eq!(is_rendered, length < 100_000, "{length} times {link}");
             }
         }
 
         let long = "{{ '{{' }} {{ node }} it's {% raw %}{{ {% endraw %}".repeat(1000);
-        assert!(place.fill(&long).is_ok());
+        assert!(variables.fill(&long).is_ok());
     }
 }

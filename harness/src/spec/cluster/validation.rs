@@ -35,8 +35,8 @@ impl Written {
             if node.has_fixed_ports() && self.network == NetworkKind::Proxies && self.compose.is_none() {
                 bail!("{at}: fixed ports need `{}` or `compose`", Mechanism::Namespaces.setting());
             }
-            let place = example(index, &node.ports());
-            nodes.insert(name.clone(), node.checked(text, &at, &place)?);
+            let variables = example(index, &node.ports());
+            nodes.insert(name.clone(), node.checked(text, &at, &variables)?);
         }
         Ok(nodes)
     }

@@ -109,9 +109,9 @@ impl WrittenNode {
     }
 
     /// Validates the commands of a node without `agent`, and returns how it is started and stopped. `at` is its position in the
-    /// file, for errors. Its templates must render with the example `place`.
-    fn lifecycle(&self, text: &Text<'_>, at: &str, place: &Variables) -> anyhow::Result<Lifecycle> {
-        let node = &place.own.node;
+    /// file, for errors. Its templates must render with the example `variables`.
+    fn lifecycle(&self, text: &Text<'_>, at: &str, variables: &Variables) -> anyhow::Result<Lifecycle> {
+        let node = &variables.own.node;
         if [&self.pid, &self.cgroup, &self.ip, &self.logs].iter().any(|key| key.is_some())
             || self.listen_port.is_some()
         {
@@ -120,7 +120,8 @@ impl WrittenNode {
             );
         }
 
-        let of = |what: &str, command: &Option<Spanned<String>>| text.template(what, command.clone(), place);
+        let of =
+            |what: &str, command: &Option<Spanned<String>>| text.template(what, command.clone(), variables);
         let (run, start, kill) = (of("run", &self.run)?, of("start", &self.start)?, of("kill", &self.kill)?);
         let (pause, resume) = (of("pause", &self.pause)?, of("resume", &self.resume)?);
         let (status, shutdown) = (of("status", &self.status)?, of("shutdown", &self.shutdown)?);
@@ -148,9 +149,9 @@ impl WrittenNode {
         command: String,
         text: &Text<'_>,
         at: &str,
-        place: &Variables,
+        variables: &Variables,
     ) -> anyhow::Result<AgentKeys> {
-        let node = &place.own.node;
+        let node = &variables.own.node;
         let unused = [
             ("run", self.run.is_some()),
             ("ports", self.ports.is_some()),
@@ -166,12 +167,13 @@ impl WrittenNode {
             bail!("{at}: the node {node} has `alarms`, which need `logs`");
         }
 
-        let of = |what: &str, command: &Option<Spanned<String>>| text.template(what, command.clone(), place);
+        let of =
+            |what: &str, command: &Option<Spanned<String>>| text.template(what, command.clone(), variables);
         let Some((pid, start)) = of("pid", &self.pid)?.zip(of("start", &self.start)?) else {
             bail!("{at}: the node {node} has `agent`, and needs `pid` and `start`");
         };
 
-        let ip = place.fill(&of("ip", &self.ip)?.unwrap_or_default())?;
+        let ip = variables.fill(&of("ip", &self.ip)?.unwrap_or_default())?;
         let addresses = parse_addresses(&ip).with_context(|| format!("{at}: the `ip` of {node}"))?;
 
         Ok(AgentKeys {
@@ -189,8 +191,8 @@ impl WrittenNode {
 
     /// The agent settings of a node that is a Compose service. Fails if the node has commands of its own to control it, or lacks
     /// its port inside the container.
-    fn service_keys(&self, at: &str, place: &Variables) -> anyhow::Result<AgentKeys> {
-        let node = &place.own.node;
+    fn service_keys(&self, at: &str, variables: &Variables) -> anyhow::Result<AgentKeys> {
+        let node = &variables.own.node;
         let replaced = [
             ("run", &self.run),
             ("agent", &self.agent),
@@ -220,27 +222,27 @@ impl WrittenNode {
         Ok(AgentKeys { listen_port: self.listen_port.map(NonZeroU16::get), ..compose::agent_keys() })
     }
 
-    /// Validates the node, and fills in its defaults. `at` is its position in the file, for errors, and `place` holds the example
-    /// variables with which its templates must render.
-    pub(super) fn checked(self, text: &Text<'_>, at: &str, place: &Variables) -> anyhow::Result<Node> {
-        let (node, ports) = (&place.own.node, self.ports());
-        let of = |what: &str, command| text.template(what, command, place);
-        let is_service = place.container.is_some();
+    /// Validates the node, and fills in its defaults. `at` is its position in the file, for errors. Its templates must render
+    /// with the example `variables`.
+    pub(super) fn checked(self, text: &Text<'_>, at: &str, variables: &Variables) -> anyhow::Result<Node> {
+        let (node, ports) = (&variables.own.node, self.ports());
+        let of = |what: &str, command| text.template(what, command, variables);
+        let is_service = variables.container.is_some();
         let lifecycle = match of("agent", self.agent.clone())? {
-            _ if is_service => Lifecycle::Agent(self.service_keys(at, place)?),
-            Some(command) => Lifecycle::Agent(self.agent_keys(command, text, at, place)?),
-            None => self.lifecycle(text, at, place)?,
+            _ if is_service => Lifecycle::Agent(self.service_keys(at, variables)?),
+            Some(command) => Lifecycle::Agent(self.agent_keys(command, text, at, variables)?),
+            None => self.lifecycle(text, at, variables)?,
         };
         let is_ours = is_service || matches!(lifecycle, Lifecycle::Process(_));
         let endpoint = match of("endpoint", self.endpoint)? {
             Some(endpoint) => endpoint,
-            None if is_ours && place.own.address.contains_key(CLIENT) => {
+            None if is_ours && variables.own.address.contains_key(CLIENT) => {
                 format!("http://{{{{ address.{CLIENT} }}}}")
             }
             None => bail!("{at}: the node {node} has no `endpoint` for clients"),
         };
-        let ready = text.condition("ready", self.ready, place, is_ours)?;
-        let leads = text.condition("leads", self.leads, place, is_ours)?;
+        let ready = text.condition("ready", self.ready, variables, is_ours)?;
+        let leads = text.condition("leads", self.leads, variables, is_ours)?;
         let upgrade = of("upgrade", self.upgrade)?;
         if upgrade.is_some() && matches!(lifecycle, Lifecycle::Attached) {
             bail!("{at}: the node {node} has `upgrade` but neither `run` nor `start`");

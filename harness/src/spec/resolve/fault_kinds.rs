@@ -92,8 +92,8 @@ pub(super) fn possible(
             continue;
         };
         if !options.skip_impossible {
-            let place = if fixed_plan(options)?.is_some() { "the plan" } else { "--faults" };
-            bail!("{why}; leave it out of {place}, or skip it with --skip-impossible");
+            let source = if fixed_plan(options)?.is_some() { "the plan" } else { "--faults" };
+            bail!("{why}; leave it out of {source}, or skip it with --skip-impossible");
         }
         skipped.push(format!("{why}: it was skipped (--skip-impossible)"));
     }

@@ -55,13 +55,13 @@ fn check_named(name: &str, commands: &BTreeMap<String, Maintenance>, workload: &
 
 fn check_names(file: &ClusterFile) -> anyhow::Result<()> {
     for (name, command) in &file.maintenance {
-        let place = format!("{}: maintenance.{name}", file.path.display());
+        let location = format!("{}: maintenance.{name}", file.path.display());
         ensure!(
             name != NONE,
-            "{place}: `--maintenance {NONE}` switches all commands off, so choose another name"
+            "{location}: `--maintenance {NONE}` switches all commands off, so choose another name"
         );
         for workload in &command.excludes {
-            What::Workloads.check(workload).with_context(|| format!("{place}: excludes"))?;
+            What::Workloads.check(workload).with_context(|| format!("{location}: excludes"))?;
         }
     }
     Ok(())
