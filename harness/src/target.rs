@@ -112,7 +112,8 @@ impl System {
         }
     }
 
-    /// The destinations whose outages a watch reports, without secrets.
+    /// The destinations whose outages a watch reports: each node's URL without secrets, only the first if clients share one
+    /// address, or `the leader` if they follow the leader.
     pub(crate) fn watched_endpoints(&self, spec: &TestSpec) -> Vec<String> {
         let urls = self.endpoints().into_iter().map(|endpoint| without_secrets(&endpoint.url));
         match self.route(spec) {
@@ -167,7 +168,8 @@ impl System {
         Setting { nodes, are_watched: controller == Controller::Local, ..Setting::default() }
     }
 
-    /// Takes the events that end the node log of a run or a window of a watch: exits, interventions and log alarms.
+    /// Takes the events that end the node log of a run or a window of a watch: exits, interventions and log alarms, followed by
+    /// an `End` event at the time of the call.
     pub(crate) async fn take_events(&self, clock: RunClock, interrupt: &Interrupt) -> Vec<NodeEvent> {
         let end = Instant::now();
         let (exits, others) = match self {
@@ -189,7 +191,8 @@ impl System {
         self.own_cluster().map(OwnCluster::disk_faults).unwrap_or_default()
     }
 
-    /// A future that ends, with the reason, when `halt-when` succeeds. None without that probe.
+    /// A future that resolves, with the reason to halt the run, when the cluster file's `halt-when` probe succeeds. `None` if
+    /// there is no such probe.
     pub(crate) fn halting(&self) -> Option<impl Future<Output = String> + Send + use<>> {
         match self {
             Self::Cluster(cluster) => cluster.halting(),
@@ -197,7 +200,8 @@ impl System {
         }
     }
 
-    /// A sentence if the machine is out of file descriptors or disk space. Later failures are then not the system's fault.
+    /// Describes the shortage if this machine is now out of file descriptors, or of disk space for the nodes' data. Later
+    /// failures are then not the system's fault.
     pub(crate) fn shortage(&self) -> Option<String> {
         shortage::of_descriptors().or_else(|| match self {
             Self::Bundled(b) => shortage::of_room(&b.data),
@@ -241,7 +245,8 @@ impl System {
         }
     }
 
-    /// Each node's URL that bypasses growler's proxies. Empty if growler runs all nodes, since it then sees their exits.
+    /// Maps each node's name to the URL that reaches it without growler's fault proxies: its own, or that of the user's HTTPS
+    /// proxy. Empty if growler runs all nodes, since it then sees their exits.
     pub(crate) fn direct_urls(&self) -> BTreeMap<String, String> {
         let names = self.endpoints().into_iter().map(|endpoint| endpoint.name);
         match self {

@@ -28,8 +28,8 @@ const OF_WHOLE_RUNS: [&str; 18] = [
     "min-ok", "min-exposure", "min-failovers", "min-sensitivity", "wait", "promise",
 ];
 
-/// Records a run's results in the baseline at `path`. An update accepts all new defects, so any verdict but a pass
-/// means that something else went wrong. Then only crashes of the server are recorded.
+/// Records a run's results in the baseline at `path`, and sets `gate.written`. An update accepts all new defects, so any verdict
+/// but a pass means that something else went wrong. Then only crashes of the server are recorded, and `gate` is unchanged.
 pub(crate) fn update(
     path: &Path,
     gate: &mut Gate,
@@ -74,7 +74,8 @@ fn skip_remaining_hazards(record: &mut Record, observed: &Record, sweep: &BTreeS
     }
 }
 
-/// Records the cases that crashed the server, or may have, so that later runs can avoid them. Otherwise no run could pass.
+/// Records in the baseline at `path` the cases that crashed the server, or may have, so that later runs can avoid them and pass.
+/// Does nothing if there are none, or if the run was interrupted.
 fn record_crashes(path: &Path, gate: &Gate, test: &TestFile, results: &Results) -> Result<(), RunError> {
     let observed = &results.observed;
     let has_lost_server = !observed.skip.is_empty() || !observed.suspects.is_empty();
@@ -90,7 +91,8 @@ fn record_crashes(path: &Path, gate: &Gate, test: &TestFile, results: &Results) 
     })
 }
 
-/// The command that reruns the failing or undecided case that matters most, and does not pass until that case does.
+/// The `growler` command line that reruns only the failing or undecided case that matters most, and does not pass until that case
+/// does. `None` if there is no such case, if the run already had a single case, or if its arguments were not recorded.
 pub(crate) fn rerun_command(test: &TestFile, results: &Results) -> Option<String> {
     let (case, is_warning) = case_to_rerun(results)?;
     let mut arguments = Arguments::recorded(test).ok().filter(|_| single_case(test).is_none())?;
@@ -107,7 +109,9 @@ pub(crate) fn rerun_command(test: &TestFile, results: &Results) -> Option<String
     Some(command_line(&arguments.words()))
 }
 
-/// The ID of the case to rerun, and whether its failure is only a warning. It prefers the case of the first finding.
+/// The ID of the case to rerun, and whether its failure is only a warning. Without a baseline, it is the first finding's case.
+/// With one, an `unknown` verdict picks a case that was undecided or could not be compared; otherwise it is a newly failing case,
+/// the first finding's if possible.
 fn case_to_rerun(results: &Results) -> Option<(&str, bool)> {
     let shown = results.findings.first().and_then(case_of);
     let Some(changes) = &results.baseline else { return Some((shown?, false)) };
@@ -138,7 +142,8 @@ fn single_case(test: &TestFile) -> Option<String> {
     test.values_of("case").pop().filter(|case| !is_pattern(case))
 }
 
-/// Why cases that the run had to decide have no result, if some have none.
+/// A sentence on why the run is inconclusive because cases have no result: it ended before reaching them, none that `--case`
+/// selects finished, or some are undecided although `--case` or a full baseline update needs them all. Otherwise `None`.
 pub(crate) fn unfinished_cases(test: &TestFile, evaluation: &Evaluation) -> Option<String> {
     if let Some(id) = single_case(test) {
         return unfinished_case(&id, evaluation);

@@ -52,7 +52,8 @@ struct Violations {
     is_complete: bool,
 }
 
-/// The checking thread's end of the channel.
+/// The observer for checking a history whole. It sends each check's violations and result from the checking thread to the caller,
+/// and limits each search to the memory that is left.
 struct Reporter {
     steps: UnboundedSender<Step>,
     memory: Option<&'static MemoryLimit>,
@@ -60,12 +61,14 @@ struct Reporter {
     began: Instant,
 }
 
-/// The memory that a search may use. It is half of what is left, because a growing hash table briefly exists twice.
+/// The bytes that a search may use: half of what the limit leaves after `OVERHEAD`, because a growing hash table briefly exists
+/// twice. `u64::MAX` without a limit.
 fn search_bytes(memory: Option<&MemoryLimit>) -> u64 {
     memory.map_or(u64::MAX, |memory| memory.left().saturating_sub(OVERHEAD) / 2)
 }
 
-/// Publishes the progress of checking a long history in batches, as `Reporter` does for a history that is checked whole.
+/// The observer for checking a long history in batches. It publishes the results so far, limits each search to the memory that is
+/// left, and stops the checks once the caller no longer waits.
 struct Publisher {
     standing: watch::Sender<Standing>,
     memory: Option<&'static MemoryLimit>,
@@ -212,8 +215,8 @@ impl Checks {
     }
 }
 
-/// The outcome of a check that was cut short. Violations that it had found are reported as unconfirmed, as they are
-/// when the verifier cannot decide.
+/// The outcome of the check `name`, which was cut short for the reason `why`. It is unknown unless it had `found` violations,
+/// which are then reported with a note that they are unconfirmed.
 fn unfinished(name: &str, found: Option<Violations>, why: &str) -> Finished {
     let Some(Violations { mut report, is_complete }) = found else { return Report::undecided(why).into() };
     if !is_complete {

@@ -35,13 +35,13 @@ impl Loaded {
         self.recording.operations(self.history.operations())
     }
 
-    /// Frees its temporary files, which also ends the work that was left running on them.
+    /// Removes the temporary files of a history that is too long for memory, which also ends any work left running on them.
     pub(crate) fn discard(self) {
         self.long().into_iter().for_each(LongHistory::discard);
     }
 }
 
-/// Passes the number of operations that were read to `say`, from time to time.
+/// Returns a callback that takes the number of operations read so far, and passes a message with it to `say` at most every 10 s.
 pub(crate) fn reading_progress(say: impl Fn(&str)) -> impl Fn(u64) {
     let said = Cell::new(Instant::now());
     move |operations| {

@@ -60,12 +60,13 @@ impl ModelCommand {
         Self { command, failure: Arc::default() }
     }
 
-    /// Starts the program, and returns the functions that it declares read-only.
+    /// Starts a temporary process of the program, and returns the operation names (`f`) that it declares read-only.
     pub(crate) fn reads(&self) -> Result<BTreeSet<String>, String> {
         Ok(Connection::open(&self.command)?.reads)
     }
 
-    /// Why a check has no result, if the program is at fault.
+    /// A message about the first way in which the program misbehaved, which left the check without a result. `None` if it has
+    /// not.
     pub(crate) fn failure(&self) -> Option<String> {
         self.failure.get().cloned()
     }

@@ -26,7 +26,8 @@ use super::loaded::Loaded;
 use super::time_budget::stopped_after;
 use super::verdict::Checked;
 
-/// Whether to measure: the run passes so far without the help of a baseline, and `--expect` names no anomaly.
+/// Whether to measure the run's sensitivity: it passes so far, no finding is excused by a baseline (a file of known defects),
+/// `--expect` names no anomaly, and growler's own tests have not turned the measurement off.
 pub(crate) fn matters(checked: &Checked, run: &RecordedRun) -> bool {
     let results = checked.decide(Some(run));
     let passed = results.verdict == Verdict::Pass && !results.findings.iter().any(Finding::passes_baseline);
@@ -42,7 +43,8 @@ fn is_skipped_for_tests(checked: &Checked, run: &RecordedRun) -> bool {
     !can_decide && std::env::var_os("GROWLER_TEST_SKIP_SENSITIVITY").is_some()
 }
 
-/// Calls [`measure`] on a history of any length. If all checks treat keys independently, only one batch of a long one is used.
+/// Measures the sensitivity of each check of `plan`, by name, until the time `until`. `found` holds each check's anomalies in the
+/// unchanged history. Of a history too long for memory, only one batch of keys is used if all checks treat keys independently.
 ///
 /// `long_lags` are the times during which the workers sent only writes.
 pub(crate) fn measure_loaded(
@@ -70,7 +72,8 @@ pub(crate) fn measure_loaded(
     Ok(measure(&plan.checks, &history, &found, seed, until))
 }
 
-/// Loads the largest batch that reaches the end of the load, since a run may lose its sensitivity there. Falls back to
+/// Loads the events of the largest batch (a group of a long history's keys) that has operations at the end of the load, since a
+/// run may lose its sensitivity there. `sample` is a sample of the whole history, which shows when that end was. Falls back to
 /// the largest batch, or without batches to all events.
 fn load_measured(
     storage: &dyn Storage,
@@ -114,7 +117,8 @@ fn measure(
     measured
 }
 
-/// Drops the kinds of mutation that an isolation level allows: a check is right to accept those histories.
+/// If the consistency model `promise` is an isolation level for the data model `model`, removes from `measured` the kinds of
+/// inserted anomaly that it allows: a check is right to accept those histories.
 pub(crate) fn drop_allowed(measured: &mut BTreeMap<String, Sensitivity>, model: &str, promise: &str) {
     let Some(level) = Isolation::of(model, promise).and(transactions::find(promise)) else { return };
     for sensitivity in measured.values_mut() {

@@ -31,7 +31,7 @@ pub(crate) struct Pace {
 }
 
 impl Pace {
-    /// Starts the budget now, for a run that took `ran`.
+    /// Starts the budget now, for a run that took `ran`. The limit is a third of that, but at least 10 s.
     pub(crate) fn after(ran: Duration) -> Self {
         Self { began: Instant::now(), computed: computed(), allowed: LEAST.max(ran / 3) }
     }
@@ -42,7 +42,7 @@ impl Pace {
         if has_many_cases { Self { allowed: self.allowed.max(FOR_CASES), ..self } } else { self }
     }
 
-    /// Replaces the default limit with that of `--check-time`, if there is one.
+    /// Returns the budget with `limit`, the value of `--check-time`, as its limit. Unchanged if that is `None`.
     pub(crate) fn limited_to(self, limit: Option<Duration>) -> Self {
         Self { allowed: limit.unwrap_or(self.allowed), ..self }
     }

@@ -30,8 +30,8 @@ pub(crate) struct Checked {
 }
 
 impl Checked {
-    /// Decides the verdict for `growler test`, `growler check` and a window of a watch. `run` is `None` for a history
-    /// without a run.
+    /// Decides the verdict for `growler test`, `growler check` and a window of a watch, and returns the full results. `run` adds
+    /// what the run recorded, such as node crashes and its baseline of known defects; it is `None` for a history without a run.
     pub(crate) fn decide(&self, run: Option<&RecordedRun>) -> Results {
         let outcomes = &self.loaded.recording.outcomes;
         let mut input = VerdictInput {

@@ -36,7 +36,9 @@ impl Restores {
         if is_bundled { BUNDLED_TOLERANCE } else { TOLERANCE }
     }
 
-    /// Fills in the defaults, and rejects a run that could decide nothing.
+    /// Fills in the defaults; the bundled store must always restore transactions whole. For a workload that needs backups, fails
+    /// if the store has cells (groups of nodes with their own tables), if there are fewer than two clients, or if `--time` is too
+    /// short.
     pub(super) fn resolve(
         options: &TestOptions,
         workload: &Description,

@@ -30,7 +30,8 @@ impl Secrets {
         Self { set, fills_templates: false }
     }
 
-    /// The secrets of a cluster file's variables, for the commands of that file.
+    /// Wraps `set`, the secrets among a cluster file's variables, for redacting commands whose templates were filled with them.
+    /// Registers nothing.
     pub(super) fn of_templates(set: SecretSet) -> Self {
         Self { set, fills_templates: true }
     }
@@ -48,7 +49,7 @@ impl Secrets {
         self
     }
 
-    /// Adds and registers the secrets in a node's `env`.
+    /// Adds and registers the secrets in a node's `env`. Skips values that contain a `{{` template.
     pub(super) fn with_environment(mut self, variables: &BTreeMap<String, String>) -> Self {
         // Skip templates, whose secrets are the cluster file's variables and are registered as such.
         for (name, value) in variables.iter().filter(|(_, value)| !value.contains("{{")) {
@@ -65,7 +66,7 @@ impl Secrets {
         Self { set, ..*self }
     }
 
-    /// Whether any is long enough to be redacted by its value.
+    /// Whether any of the secrets is long enough to be redacted by its value.
     pub(crate) fn has_long(&self) -> bool {
         self.set.has_long()
     }
@@ -95,7 +96,7 @@ fn add_variable(set: &mut SecretSet, name: &str, value: &str) {
     }
 }
 
-/// Whether a value only says where secrets are, as that of `SECRETS_DIR` does.
+/// Whether `value` is an absolute path that exists. Such a value, like that of `SECRETS_DIR`, only says where secrets are.
 fn is_place(value: &Path) -> bool {
     value.is_absolute() && value.exists()
 }

@@ -29,7 +29,7 @@ impl Seeds {
     }
 }
 
-/// A seed for a run that was given none: short enough to be typed again.
+/// A random seed below one billion, short enough to be typed again, for a run that was given none.
 pub(crate) fn any_seed() -> u64 {
     rand::rng().random_range(1..1_000_000_000)
 }

@@ -65,7 +65,8 @@ pub(crate) struct Store {
 }
 
 impl Target {
-    /// The default of `--max-lag`. None unless growler starts the system.
+    /// The default of `--max-lag`: `recovery` for the bundled store, and the same but at least `CLUSTER_LAG` for a cluster that
+    /// growler starts. `None` for other targets.
     pub(super) fn lag_bound(&self, recovery: Duration) -> Option<Duration> {
         match self {
             Self::Bundled(_) => Some(recovery),
@@ -127,7 +128,7 @@ impl Target {
         self.cluster().into_iter().flat_map(|file| file.faults.keys().cloned()).collect()
     }
 
-    /// The nodes of each zone.
+    /// The node names of each zone, in the order of the zones' names. Nodes without a zone are left out.
     pub(crate) fn zones(&self) -> Vec<Vec<String>> {
         let labels = match self {
             Self::Bundled(store) => store.roster().into_iter().map(|node| (node.name, node.zone)).collect(),
@@ -199,7 +200,8 @@ impl Target {
         self.store().is_some() || self.cluster().is_some_and(ClusterFile::is_ours)
     }
 
-    /// Whether sampling the nodes shows their leaders. A log never retracts a line, so it is not sampled.
+    /// Whether polling the nodes shows who leads: true for the bundled leader store, and for a cluster in which some node has a
+    /// `leads` probe other than a log match. A log never retracts a line, so it cannot show that a node stopped leading.
     pub(crate) fn reports_leaders(&self) -> bool {
         let mut probes = self
             .cluster()
@@ -225,7 +227,8 @@ impl Target {
         Capabilities { roles, peer_links: style.is_some(), most_away: usize::MAX }
     }
 
-    /// Reconstructs the target of a recorded run, with the settings that it had then. A cluster becomes plain endpoints.
+    /// Reconstructs the target of a recorded run, with the settings that it had then. A cluster becomes plain endpoints. Planted
+    /// bugs and the backup directory are not restored.
     pub(crate) fn recorded(test: &TestFile) -> Self {
         let style = test.options.get("store").and_then(|style| style.as_str()?.parse::<Style>().ok());
         let Some(style) = style else {
@@ -295,7 +298,7 @@ impl Store {
         (0..self.size()).map(|index| self.topology.node(self.nodes, index)).collect()
     }
 
-    /// Its nodes in words: `3 nodes`, or `2 cells of 3 nodes in 3 zones and 1 spare`.
+    /// Describes the store's nodes: `3 nodes`, or `2 cells of 3 nodes in 3 zones and 1 spare`.
     pub(crate) fn shape(&self) -> String {
         let Topology { zones, cells, regions, spares } = self.topology;
         let clusters =
@@ -315,8 +318,8 @@ impl Store {
         self.settings.get(setting)?.parse().ok()
     }
 
-    /// The store's limits across all cells and spares. All absent nodes could hold replicas of the same item, so only
-    /// as many may be absent as one item can lose.
+    /// How many nodes of all cells and spares must be up for writes, and how soon a failure is detected. All absent nodes could
+    /// hold replicas of the same item, so only as many may be absent as one item can lose. `None` if the settings are invalid.
     fn limits(&self) -> Option<Limits> {
         let limits = limits(self.style, self.nodes, &self.settings).ok()?;
         let of_item = match self.style {

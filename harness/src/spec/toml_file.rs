@@ -7,7 +7,7 @@ use toml::Spanned;
 
 use super::hint::{self, FileKind, Topic};
 
-/// The top level of a file.
+/// A type that a whole TOML file is deserialized into.
 pub(crate) trait Document: DeserializeOwned {
     const KIND: FileKind;
 
@@ -26,8 +26,8 @@ pub(crate) fn read<T: Document>(name: &str, text: &str) -> anyhow::Result<T> {
     })
 }
 
-/// Rewrites serde's message about an unknown key or value, which lists every known one, into a hint. It parses the
-/// text, because the error has no structured form.
+/// Rewrites serde's message about an unknown key or value, which lists every known one, into a hint. It parses the text, because
+/// the error has no structured form. Returns `None` for any other message.
 fn with_hint<T: Document>(message: &str) -> Option<String> {
     let (unknown, expected) = message.rsplit_once("`, expected ")?;
     let names: Vec<_> = expected.split('`').skip(1).step_by(2).collect();
@@ -42,7 +42,8 @@ fn with_hint<T: Document>(message: &str) -> Option<String> {
     Some(format!("unknown field `{key}`; {advice}"))
 }
 
-/// The advice for a key of the top level that follows a section's header, and so became part of that section.
+/// If `key` is a top-level key of `T`, returns the advice to move it there. Such a key becomes part of a section when it follows
+/// that section's header.
 pub(crate) fn place_at_top<T: Document>(key: &str) -> Option<String> {
     keys_of::<T>()
         .contains(&key)

@@ -62,7 +62,7 @@ pub(crate) fn number(s: &str) -> Result<f64, String> {
         .ok_or_else(|| format!("`{s}` is not a number; write it in digits, such as 10000 or 2.5"))
 }
 
-/// The text of clap's error, with advice in place of Rust's words for a malformed integer such as `10k`.
+/// Returns `text`, the rendering of `error`, with Rust's message about a malformed integer such as `10k` replaced by advice.
 pub(crate) fn with_number_advice(error: &clap::Error, text: String) -> String {
     match error.source().and_then(|cause| cause.downcast_ref::<ParseIntError>()) {
         Some(cause) if matches!(cause.kind(), IntErrorKind::InvalidDigit | IntErrorKind::Empty) => {
@@ -77,24 +77,24 @@ pub(crate) fn rate(s: &str) -> Result<f64, String> {
     number(s.strip_suffix("/s").unwrap_or(s))
 }
 
-/// Reads a number from 0 to 1, or a percentage.
+/// Parses a fraction from 0 to 1, written as a number (`0.5`) or a percentage (`50%`).
 pub(crate) fn a_share(s: &str) -> Result<f64, String> {
     check_commas(s)?;
     let share = values::share(s).filter(|share| (0.0..=1.0).contains(share));
     share.ok_or_else(|| "expected a number from 0 to 1 or a percentage, such as 0.5 or 50%".to_owned())
 }
 
-/// Parses an objective from the command line. Unlike a stored one, it must not have an ambiguous comma.
+/// Parses a service-level objective from the command line. Unlike a stored one, it must not have an ambiguous comma.
 pub(crate) fn objective(s: &str) -> Result<Objective, String> {
     check_commas(&s.split_whitespace().collect::<String>())?;
     s.parse()
 }
 
-/// Parses an element of a comma-separated list without the spaces around it.
+/// A clap value parser that trims the spaces around an element of a comma-separated list, and then applies the parser `P`.
 #[derive(Clone)]
 pub(crate) struct Trimmed<P>(pub(crate) P);
 
-/// The parser of a name in such a list.
+/// A clap value parser that returns an element of a comma-separated list as a trimmed string.
 pub(crate) fn listed_name() -> Trimmed<StringValueParser> {
     Trimmed(StringValueParser::new())
 }

@@ -68,7 +68,9 @@ pub(crate) struct Deadlines {
 }
 
 impl Waits {
-    /// Fills in the defaults. `own_bound` is the default of `--max-lag`, which only a system that growler starts has.
+    /// Resolves the waits. `own_bound` is the default of `--max-lag`, which only a system that growler starts has; its presence
+    /// also selects the shorter default table wait. The lag bound is `--max-lag`, else `max_staleness`, else `own_bound`. If
+    /// there is none, or `--catch-up` is shorter, the catch-up deadline only ends the wait, and missing it is no violation.
     pub(crate) fn resolve(self, own_bound: Option<Duration>, max_staleness: Option<Duration>) -> Deadlines {
         let catch_up = match self.max_lag.or(max_staleness).or(own_bound) {
             Some(bound) if self.catch_up.is_none_or(|wait| wait >= bound) => Deadline::bound(bound),

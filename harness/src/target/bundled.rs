@@ -133,7 +133,7 @@ impl Bundled {
             .context("no node is running")
     }
 
-    /// A probe for each node of a leader store.
+    /// One probe per node that reports which partitions the node leads. Empty for a quorum store, which has no leaders.
     pub(crate) fn leader_probes(&self) -> Vec<LeaderProbe> {
         let probe = |host: Host| {
             let observer = self.cluster.observer.clone();
@@ -182,7 +182,7 @@ impl Bundled {
         self.cluster.processes.state(node) != ProcessState::Dead
     }
 
-    /// Adds a node to the roster, without starting it. Returns its client address.
+    /// Adds a node that is to join the running store, and declares its process without starting it. Returns its client address.
     pub(crate) fn declare(&self, node: StoreNode) -> anyhow::Result<SocketAddr> {
         let mut layout = self.cluster.layout.lock();
         let host = layout.add(node)?;

@@ -105,7 +105,7 @@ pub(crate) struct OwnCluster {
     _paths: PlainPaths,
 }
 
-/// The nemesis' view of the cluster.
+/// The nodes of the cluster with everything that controls them. The nemesis uses it as its `Cluster`.
 struct Nodes {
     file: Arc<ClusterFile>,
     /// Each node's template variables, with the founders as its peers.
@@ -129,8 +129,9 @@ struct Nodes {
 }
 
 impl OwnCluster {
-    /// Starts all nodes, and waits until each is ready. `faults` are the kinds to prepare for, and this process must
-    /// have [entered the namespaces](enter_namespaces) that they need. The seed decides which packets a fault hits.
+    /// Starts all nodes except spares (nodes that may join later), and waits until each is ready. `faults` are the kinds to
+    /// prepare for, and this process must have [entered the namespaces](enter_namespaces) that they need. `seed` decides which
+    /// packets a fault hits.
     pub(crate) async fn start(
         file: &Arc<ClusterFile>,
         log_directory: &Path,
@@ -212,7 +213,8 @@ impl OwnCluster {
         }
     }
 
-    /// Adds to the error of a stack's start what its failed services have logged.
+    /// If the cluster has a stack, adds the log output of its failed services to the start-up `error`, and redacts secrets.
+    /// Otherwise returns `error` unchanged.
     async fn explain(&self, error: anyhow::Error, log_directory: &Path) -> anyhow::Error {
         let Some(stack) = &self.nodes.stack else { return error };
         let explained = stack.explain(&error, log_directory).await;
@@ -230,7 +232,8 @@ impl OwnCluster {
         Arc::clone(&self.nodes) as Arc<dyn Cluster>
     }
 
-    /// A probe for each node whose `leads` can be sampled.
+    /// A probe for each node whose `leads` is a command or an HTTP request; a log match cannot be polled. A node that leads
+    /// reports one partition with an empty name.
     pub(crate) fn leader_probes(&self) -> Vec<LeaderProbe> {
         let probe = |(name, node): (&NodeName, &crate::spec::Node)| {
             let (leads, variables) = (node.leads.clone()?, self.nodes.node_variables.get(name)?.clone());
@@ -263,7 +266,8 @@ impl OwnCluster {
         self.nodes.agents.get().map(Agents::take_early_ends).unwrap_or_default()
     }
 
-    /// A future that ends, with the reason, when `halt-when` succeeds. None without that probe.
+    /// A future that polls `halt-when` and resolves, with the reason to halt the run, when it succeeds. `None` without that
+    /// probe.
     pub(crate) fn halting(&self) -> Option<impl Future<Output = String> + Send + use<>> {
         let (nodes, when) = (Arc::clone(&self.nodes), self.nodes.file.halt_when.clone()?);
         let variables = nodes.node_variables.values().next()?.clone();
@@ -321,7 +325,8 @@ impl Nodes {
         Ok(())
     }
 
-    /// Starts a node for the first time. It may become ready only once others run.
+    /// Starts a node for the first time, and waits until it is ready, which may need other nodes to run. For a node that growler
+    /// has no way to start, it only marks the node as up in the proxies.
     async fn start_first(&self, node: &str) -> Result<(), ClusterError> {
         match self.lifecycle(node) {
             Some(Lifecycle::Attached) | None => {
@@ -331,8 +336,8 @@ impl Nodes {
         }
     }
 
-    /// Adds the last log lines to the error of a node that exited during its first start. After a restart, the finding
-    /// quotes them.
+    /// Adds the last log lines to the error of a node that exited during its first start. For an exit after a restart, the crash
+    /// report quotes them instead.
     fn with_last_lines(&self, mut error: ClusterError) -> ClusterError {
         let exit = latest_own_exit(&self.processes, &error.node).zip(self.processes.log(&error.node));
         let lines = exit.map(|(exit, log)| last_log_lines(&log, exit.log_length)).unwrap_or_default();
@@ -350,7 +355,8 @@ impl Nodes {
         self.node_variables.get(node).ok_or_else(|| error("find", node, "there is no such node"))
     }
 
-    /// Waits until the node's `ready` probe succeeds, if it has one.
+    /// Waits until the node's `ready` probe succeeds, if it has one. Fails if the probe times out, or as soon as the node's
+    /// process is seen to be dead.
     async fn ready(&self, node: &str) -> Result<(), ClusterError> {
         let Some(ready) = self.file.nodes.get(node).and_then(|node| node.ready.as_ref()) else {
             return Ok(());
@@ -389,7 +395,8 @@ async fn open_runner(
     Ok(runner)
 }
 
-/// How often `leads` is sampled. Nodes that growler does not run may be remote or shared, so they are asked less often.
+/// The interval at which `leads` is polled. It is longer unless growler runs the node (`is_ours`), since other nodes may be
+/// remote or shared. `None` for a log match, which is not polled.
 fn sampling_interval(leads: &Condition, is_ours: bool) -> Option<Duration> {
     let ms = match (leads, is_ours) {
         (Condition::Http(_), true) => 250,

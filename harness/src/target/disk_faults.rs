@@ -75,8 +75,9 @@ impl DiskFaults {
         events
     }
 
-    /// Returns an alarm for the first line of a node's log that contains one of `texts`, in each section between two
-    /// boundaries. The log must be emptied before the next call.
+    /// Splits the node's log at the points where a disk fault began or ended, and returns an alarm for the first line of each
+    /// section that contains one of `texts`. An alarm's time is clamped to its section. The points are forgotten, so the log must
+    /// be emptied before the next call.
     pub(super) fn take_alarms(&self, node: &str, texts: &[String], clock: RunClock) -> Vec<NodeEvent> {
         let boundaries = self.boundaries.lock().remove(node).unwrap_or_default();
         let Some(path) = self.logs.get(node).filter(|_| !texts.is_empty()) else { return Vec::new() };
@@ -99,7 +100,7 @@ impl DiskFaults {
     }
 }
 
-/// Clamps `time` so that it lies strictly between two boundaries.
+/// Clamps `time` so that it is strictly later than `before` and earlier than `after`. `None` sets no limit on that side.
 fn between(time: Time, before: Option<&Boundary>, after: Option<&Boundary>, clock: RunClock) -> Time {
     let earliest = before.map_or(i64::MIN, |boundary| clock.time_of(boundary.time).0 + 1);
     let latest = after.map_or(i64::MAX, |boundary| clock.time_of(boundary.time).0 - 1);

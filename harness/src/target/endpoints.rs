@@ -29,7 +29,8 @@ pub(crate) struct Endpoints {
 }
 
 impl Endpoints {
-    /// Waits for the endpoints if `--wait` asks for that. With `proxied`, puts a proxy before each.
+    /// Waits for the endpoints to accept connections, if `--wait` is given. With `proxied`, it puts a fault proxy before each,
+    /// and fails if one accepts no connection.
     pub(super) async fn connect(given: &spec::Endpoints, proxied: bool) -> anyhow::Result<Self> {
         let hops = given.next_hops()?;
         wait_for(&hops, given.wait).await?;
@@ -53,7 +54,8 @@ impl Endpoints {
     }
 }
 
-/// The nodes whose URL rejects a connection. One that only times out may be overloaded, and is not listed.
+/// The nodes whose URL cannot be connected to, because the connection is refused, the host is unreachable or its name does not
+/// resolve. One that only times out may be overloaded, and is not listed.
 pub(crate) async fn refusing(urls: &BTreeMap<NodeName, String>) -> Vec<NodeName> {
     let outcomes = join_all(urls.values().map(|url| find(url))).await;
     let refused = urls.keys().zip(outcomes).filter(|(_, outcome)| outcome.as_ref().is_err_and(is_refusal));
@@ -102,7 +104,8 @@ enum Reception {
     Unreachable,
 }
 
-/// Resolves a URL to the address that responds best now. Do not cache it: a server that is down may come up at another.
+/// Resolves a URL. Of several addresses it picks the first that accepts a connection now, else a silent one, else one that
+/// refuses. Do not cache the result: a server that is down may come up at another address.
 pub(super) async fn resolve(url: &str) -> anyhow::Result<SocketAddr> {
     Ok(choose(&addresses(url).await?).await)
 }
@@ -125,7 +128,7 @@ async fn reception(address: SocketAddr) -> Reception {
     }
 }
 
-/// All addresses of a URL: at least one.
+/// Resolves a URL's host and port to all their socket addresses. Fails if there is none.
 pub(super) async fn addresses(url: &str) -> anyhow::Result<Vec<SocketAddr>> {
     let parsed = reqwest::Url::parse(url).with_context(|| format!("`{url}` is not a URL"))?;
     let host = parsed.host_str().with_context(|| format!("`{url}` has no host"))?;
@@ -149,7 +152,7 @@ pub(super) async fn find(url: &str) -> anyhow::Result<SocketAddr> {
     Err(why.context(format!("cannot reach {url}")))
 }
 
-/// Waits until a URL accepts a connection.
+/// Waits until a URL accepts a connection. After `deadline`, fails with the last attempt's error.
 pub(super) async fn await_connection(url: &str, deadline: Instant) -> anyhow::Result<()> {
     while let Err(e) = find(url).await {
         if Instant::now() >= deadline {

@@ -67,7 +67,8 @@ impl Interventions {
         }
     }
 
-    /// Records a command as an intervention that lasts until the returned guard is dropped, so that cancelling it also ends it.
+    /// Records a command on `node`, or on all nodes if that is `None`, as an intervention from now until the returned guard is
+    /// dropped. The record is only added then, also if the command is cancelled.
     pub(super) fn command<'a>(&'a self, node: Option<&'a str>) -> RunningCommand<'a> {
         RunningCommand { interventions: self, node, began: Instant::now() }
     }
@@ -79,8 +80,8 @@ impl Interventions {
         own.filter(|known| known.began <= until && known.lasts_until(from)).cloned().collect()
     }
 
-    /// Returns all interventions as events. Those that ended before `end` are then forgotten unless they are in `kept`,
-    /// so that they do not accumulate during a watch.
+    /// Returns all interventions as events. Those that ended before `end` are then forgotten unless they are in `kept`, so that
+    /// they do not accumulate over the consecutive runs of `growler watch`.
     pub(super) fn take_events(&self, clock: RunClock, end: Instant, kept: &[Intervention]) -> Vec<NodeEvent> {
         let mut all = self.0.lock();
         let events = all.iter().map(|known| known.event(clock)).collect();

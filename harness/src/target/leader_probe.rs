@@ -22,14 +22,14 @@ pub(crate) struct LeaderProbe {
 }
 
 impl LeaderProbe {
-    /// Returns the probe with an interval of at most a second if the run has scenarios, which must learn of a new leader well
-    /// within a fault's window.
+    /// Returns the probe with its interval capped at a second if the run has scenarios, which must learn of a new leader while
+    /// their fault is still active. Otherwise it is unchanged.
     pub(crate) fn paced_for(self, spec: &crate::spec::TestSpec) -> Self {
         let longest = if spec.faults.scenarios.is_some() { Duration::from_secs(1) } else { self.interval };
         Self { interval: self.interval.min(longest), ..self }
     }
 
-    /// Whether the kernel says that the node is dead or paused. Never for a node that growler does not run itself.
+    /// Whether the node's process is known to be dead or paused. Always false for a node that growler does not run itself.
     pub(crate) fn is_down(&self) -> bool {
         let processes = self.cluster.processes().filter(|processes| processes.is_ours(&self.node));
         processes.is_some_and(|processes| processes.state(&self.node) != ProcessState::Running)

@@ -37,7 +37,7 @@ impl Ports {
         }
     }
 
-    /// Claims the next free block, starting at a random one.
+    /// Claims the first free block from a random one on, and hands out ports from it next. Fails if all blocks are taken.
     fn claim(&mut self) -> std::io::Result<()> {
         let blocks = RANGE.len() / usize::from(BLOCK);
         let first = rand::rng().random_range(0..blocks);

@@ -30,7 +30,7 @@ impl ProbeClient {
     }
 }
 
-/// A client that ignores the proxy variables. It panics where `reqwest::Client::new` does.
+/// An HTTP client that ignores the proxy variables. Panics if it cannot be built, as `reqwest::Client::new` does.
 pub(super) fn direct() -> reqwest::Client {
     reqwest::Client::builder().no_proxy().build().expect("the HTTP client cannot be set up")
 }

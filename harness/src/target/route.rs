@@ -30,7 +30,8 @@ impl Route {
         }
     }
 
-    /// Whether each node must serve this kind of request. If not, only the cluster as a whole must.
+    /// Whether each node must serve this kind of request, and not just the cluster as a whole. True if clients use each node,
+    /// false behind a shared endpoint, and with a leader true only for reads if only writes must go to it.
     pub(crate) fn is_owed_by_each_node(&self, service: Service) -> bool {
         match self {
             Self::EachNode => true,
@@ -39,19 +40,21 @@ impl Route {
         }
     }
 
-    /// The node index to which a client of `home` sends requests for the cluster as a whole: the leader if there is
-    /// one, or else `home`.
+    /// The node index to which a client sends requests for the cluster as a whole: the current leader's if the route leads to the
+    /// leader, or else `home`.
     pub(crate) fn entry(&self, home: usize) -> usize {
         self.leader().map_or(home, |leader| leader.current())
     }
 
-    /// What the history calls the destination at each node's index.
+    /// The names that the history uses for the destinations, by node index: `nodes`, or `link 1`, `link 2`, … behind a shared
+    /// endpoint.
     pub(crate) fn destinations(&self, nodes: Vec<String>) -> Vec<String> {
         destinations(matches!(self, Self::Shared), nodes)
     }
 }
 
-/// Like [`Route::destinations`], for use after the system has stopped. The links to a shared endpoint are `link 1`, `link 2`, ….
+/// The names that the history uses for the destinations, by node index: `nodes`, or `link 1`, `link 2`, … if `is_shared`, for the
+/// client links to a shared endpoint. It needs no `Route`, so it can be used after the system has stopped.
 ///
 /// Each link needs its own name, because the checks compare the last final read of each destination. One name for all
 /// would hide a disagreement. Without names, a client's outdated read would count although a later round agreed.

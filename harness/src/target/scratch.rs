@@ -28,15 +28,15 @@ pub(crate) struct Scratch {
 }
 
 impl Scratch {
-    /// Creates a directory, and removes abandoned ones.
+    /// Creates a locked directory in the system's temporary directory, after removing those that killed runs left there.
     pub(crate) fn create() -> io::Result<Self> {
         let root = std::env::temp_dir();
         remove_abandoned(&root, PREFIX);
         Self::new(&root, PREFIX)
     }
 
-    /// A directory whose path is safe in a shell command. Abandoned ones stay until [`remove_abandoned_links`], because the
-    /// commands in a killed run's journal may use them.
+    /// Creates a directory of links in `/tmp`, so that its path is safe in a shell command. Abandoned ones stay until
+    /// [`remove_abandoned_links`], because the commands that heal a killed run's faults may use them.
     pub(super) fn for_links() -> io::Result<Self> {
         Self::new(Path::new(LINKS.0), LINKS.1)
     }
@@ -86,7 +86,7 @@ pub(crate) fn scratch_directories() -> Vec<PathBuf> {
     own_directories(&std::env::temp_dir(), PREFIX).collect()
 }
 
-/// Removes the links of killed runs.
+/// Removes the directories of links that killed runs have left.
 pub(super) fn remove_abandoned_links() {
     remove_abandoned(Path::new(LINKS.0), LINKS.1);
 }

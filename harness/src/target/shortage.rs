@@ -31,7 +31,7 @@ pub(crate) fn shortage_event(node: Option<&str>, noticed: Time, reason: String) 
     NodeEvent::Shortage { node: node.map(str::to_owned), at: Time(noticed.0 - UNNOTICED_NS), reason }
 }
 
-/// A sentence with advice, if this process cannot open a file.
+/// A sentence with advice if this process cannot open a file for lack of file descriptors. Otherwise `None`.
 pub(crate) fn of_descriptors() -> Option<String> {
     let refused = File::open("/dev/null").err()?;
     let errno = Errno::from_raw(refused.raw_os_error()?);
@@ -44,8 +44,8 @@ pub(crate) fn of_descriptors() -> Option<String> {
     })
 }
 
-/// A sentence with advice if this directory's disk is full. Do not pass a node's own directory, which `disk-full` can
-/// make look full.
+/// A sentence with advice if the disk of `folder` has less than `ROOM` bytes free. Do not pass a node's own directory, which the
+/// fault `disk-full` can make look full.
 pub(crate) fn of_room(folder: &Path) -> Option<String> {
     let disk = statvfs(folder).ok()?;
     // The widths of these numbers depend on the system.
@@ -59,7 +59,8 @@ pub(crate) fn of_room(folder: &Path) -> Option<String> {
     })
 }
 
-/// A shortage event for the first line of a node's log that shows one of the errors in `SHORT`.
+/// A shortage event for the first line of the node's `log` that shows one of the errors in `SHORT`, as `(os error N)`. It is
+/// attributed to `node` only for `EMFILE`, and otherwise to the whole machine.
 pub(crate) fn found_in_log(log: &Path, node: &str) -> Option<NodeEvent> {
     let texts = SHORT.map(|errno| (errno, format!("(os error {})", errno as i32)));
     // Search the whole log, since routine events may follow the shortage for a long time.
@@ -90,7 +91,8 @@ pub(super) fn of_os_error(number: Option<i32>) -> Option<Errno> {
     of_starts().find(|errno| number == Some(*errno as i32))
 }
 
-/// The shortage that the output of a user's failed command shows.
+/// The shortage that the output of a user's failed command shows, as `(os error N)`. `ENOSPC` is ignored, since a fault may have
+/// injected it.
 pub(super) fn in_output(output: &str) -> Option<Errno> {
     // The output may repeat an injected ENOSPC. [`of_room`] sees a disk that is really full.
     of_starts()
@@ -110,7 +112,7 @@ impl StartShortage {
         }
     }
 
-    /// Notes the failed start of a local process, and passes its error on.
+    /// Records the failed start of a local process if a shortage caused it and it is the first such. Returns the failure's error.
     pub(super) fn note_local(&self, failure: StartError) -> ClusterError {
         self.note(of_os_error(failure.os_error), &failure.error.reason);
         failure.error

@@ -42,7 +42,8 @@ pub(super) struct Stack {
 }
 
 impl Stack {
-    /// Creates the copy's helper and networks, so that its addresses are known. None unless the file has `compose`.
+    /// Reads and isolates the Compose project, removes the stacks of killed runs, and creates the copy's helper and networks, so
+    /// that its addresses are known. It starts no service. `None` unless the file has `compose`.
     pub(super) async fn reserve(file: &ClusterFile) -> anyhow::Result<Option<Self>> {
         let Some(path) = file.compose.as_ref().map(|compose| &compose.path) else { return Ok(None) };
         let name = format!("growler-{:08x}", rand::random::<u32>());
@@ -71,7 +72,8 @@ impl Stack {
         self.addresses.get(service).copied()
     }
 
-    /// The file with its endpoints rendered, and with addresses in place of the names of services.
+    /// A copy of `file` whose endpoint templates are filled in, with each service name replaced by its address in the copy. Fails
+    /// if an endpoint names a host outside the copy.
     pub(super) fn resolve_endpoints(
         &self,
         file: &ClusterFile,
@@ -105,8 +107,9 @@ impl Stack {
         }
     }
 
-    /// Starts all services but the spares, and waits until they are healthy. Returns the file with what the containers say of
-    /// their nodes. If a service fails, its log is saved under `logs`.
+    /// Copies the writable bind mounts, builds the images, starts all services but the spares, and waits until they are healthy.
+    /// Returns a copy of `file` whose nodes have their containers' health checks and stop signals. If a service fails, its log is
+    /// saved under `logs`.
     pub(super) async fn start(
         &self,
         file: &ClusterFile,
@@ -141,7 +144,7 @@ impl Stack {
         }
     }
 
-    /// Adds to the error of a start what the services that have failed logged last, and saves their logs under `logs`.
+    /// Saves the logs of the failed services under `logs`, and returns `error` with the last line of each appended.
     pub(super) async fn explain(&self, error: &anyhow::Error, logs: &Path) -> anyhow::Error {
         anyhow!("{error:#}{}", readiness::save_failures(&self.name, logs).await)
     }
@@ -161,7 +164,7 @@ impl Stack {
 }
 
 impl Drop for Stack {
-    /// Removes a stack whose start has failed or was interrupted.
+    /// Removes the stack, blocking, unless `remove` has already been called, as after a failed or interrupted start.
     fn drop(&mut self) {
         if !self.is_removed.load(Ordering::Relaxed)
             && let Err(e) = block_on(self.remove())
@@ -194,7 +197,7 @@ fn entries_mut<'a>(
     project.get_mut(section).and_then(Value::as_object_mut).into_iter().flatten()
 }
 
-/// Keeps Compose from reading a dollar sign as a variable.
+/// Doubles each dollar sign, so that Compose does not read it as a variable.
 fn escape(text: &str) -> String {
     text.replace('$', "$$")
 }

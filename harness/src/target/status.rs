@@ -48,7 +48,7 @@ impl Observer {
         Ok(Self { http })
     }
 
-    /// The status of the node whose client port this is.
+    /// Fetches the status of the node that serves clients at the address `client_port`. Fails after 500 ms, without a retry.
     pub(crate) async fn ask(&self, client_port: SocketAddr) -> Result<NodeStatus, String> {
         let answer = self
             .http

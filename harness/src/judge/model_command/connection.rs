@@ -25,7 +25,7 @@ const FRAMING: usize = 24;
 /// How long an answer may take.
 const PATIENCE: Duration = Duration::from_secs(5);
 
-/// A state as the program wrote it. Parsing could round its numbers, and so merge different states.
+/// A model state, as the JSON text that the program wrote. Parsing could round its numbers, and so merge different states.
 pub(super) type State = Arc<str>;
 
 /// An operation, as the JSON fields of a question.
@@ -56,7 +56,7 @@ impl Call {
         self.result.is_some()
     }
 
-    /// The approximate size of its question, without the state.
+    /// The approximate size in bytes of a question about this call, without the state.
     fn bytes(&self) -> usize {
         FRAMING + self.request.len() + self.result.as_deref().map_or(0, str::len)
     }
@@ -93,7 +93,7 @@ enum Pipelining {
     Fails(String),
 }
 
-/// One process of a model. After an error, it must not be used again.
+/// A connection to one running process of the model's program. After an error, it must not be used again.
 pub(super) struct Connection {
     command: ClientCommand,
     process: Process,
@@ -139,7 +139,7 @@ impl Connection {
         Ok(())
     }
 
-    /// Why the program gets one question at a time, if it does.
+    /// The error with which the program failed on a batch of questions, after which it gets one at a time. `None` if it has not.
     pub(super) fn why_serial(&self) -> Option<&str> {
         match &self.pipelining {
             Pipelining::Fails(why) => Some(why),
@@ -147,14 +147,15 @@ impl Connection {
         }
     }
 
-    /// Sends the questions to the program, and returns the possible next states for each, in the same order.
+    /// Sends the questions to the program, and returns the possible next states for each, in the same order. Fails if the program
+    /// misbehaves, which includes changing the state in a read.
     pub(super) fn ask(&mut self, questions: &[Question]) -> Result<Vec<Vec<State>>, String> {
         let answers = self.pipeline(questions)?;
         questions.iter().zip(answers).map(|(question, states)| self.successors(question, states)).collect()
     }
 
-    /// Sends all questions at once. If the program fails on a batch that is its largest so far, it is restarted, and
-    /// gets one question at a time from then on.
+    /// Sends the questions as one batch if the program can take that, and returns the next states for each, in order. If it fails
+    /// on its largest batch so far, it is restarted, and gets one question at a time from then on.
     fn pipeline(&mut self, questions: &[Question]) -> Result<Vec<Vec<State>>, String> {
         let bytes: usize = questions.iter().map(|(state, call)| state.len() + call.bytes()).sum();
         if questions.len() > 1 && matches!(self.pipelining, Pipelining::UpTo(most) if bytes > most) {
@@ -175,7 +176,8 @@ impl Connection {
         questions.chunks(1).map(|one| Ok(self.exchange(one)?.concat())).collect()
     }
 
-    /// Sends all questions, and matches the answers to them by id.
+    /// Sends all questions at once, and returns the next states for each, in the questions' order; answers are matched by id.
+    /// Kills the program and fails if an answer is late or invalid.
     fn exchange(&mut self, questions: &[Question]) -> Result<Vec<Vec<State>>, String> {
         let mut waiting = VecDeque::new();
         for (at, (state, call)) in questions.iter().enumerate() {

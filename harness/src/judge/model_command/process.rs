@@ -43,7 +43,8 @@ pub(crate) struct Process {
 }
 
 impl Process {
-    /// Starts a program. `secrets` are redacted from any of its output that a message quotes.
+    /// Starts `command` in a shell. `name` is what messages call the program, such as "the model". `secrets` are redacted from
+    /// any of its output that a message quotes.
     pub(crate) fn spawn(
         name: &'static str,
         command: &ClientCommand,
@@ -76,7 +77,8 @@ impl Process {
         })
     }
 
-    /// Sends a line and reads one. The error says what the program did, in the form that [`Self::fail`] takes.
+    /// Sends `request`, which must end with a newline, and waits up to `within` for one line in response. The error is a clause
+    /// on what the program did, such as `closed its stdout`, for [`Self::fail`].
     pub(crate) fn exchange(&mut self, request: &str, within: Duration) -> Result<Vec<u8>, String> {
         self.send(request);
         self.receive(within)
@@ -87,7 +89,8 @@ impl Process {
         self.unsent.extend(lines.as_bytes());
     }
 
-    /// Reads a line. The error says what the program did, in the form that [`Self::fail`] takes.
+    /// Waits up to `within` for a line of output, and returns it with its newline. The error is a clause on what the program did,
+    /// such as `closed its stdout`, for [`Self::fail`].
     pub(super) fn receive(&mut self, within: Duration) -> Result<Vec<u8>, String> {
         let deadline = Instant::now() + within;
         let mut line = Vec::new();
@@ -127,7 +130,7 @@ impl Process {
         }
     }
 
-    /// Writes what its stdin takes without blocking.
+    /// Writes as much of the queued input as the program's stdin takes without blocking. Discards it all if stdin is closed.
     fn write_unsent(&mut self) {
         while !self.unsent.is_empty() {
             match self.stdin.write(self.unsent.make_contiguous()) {
@@ -151,7 +154,7 @@ impl Process {
         "closed its stdout".to_owned()
     }
 
-    /// The beginning of a line, without secrets.
+    /// The first 200 characters of `line` in backticks, with secrets redacted, for a message.
     pub(crate) fn quote(&self, line: &[u8]) -> String {
         format!("`{}`", excerpt(line, &self.secrets))
     }
@@ -160,7 +163,7 @@ impl Process {
         self.supervisor.kill();
     }
 
-    /// Kills the program, and returns a sentence on what it did, with the end of its stderr.
+    /// Kills the program, and returns an error message: its name, then `what` it did, then the last lines of its stderr, if any.
     pub(crate) fn fail(&self, what: &str) -> String {
         self.kill();
         match self.tail.recv_timeout(GRACE).unwrap_or_default() {
@@ -181,7 +184,8 @@ fn excerpt(line: &[u8], secrets: &Secrets) -> String {
     secrets.redact(String::from_utf8_lossy(line).trim()).chars().take(QUOTED).collect()
 }
 
-/// Returns the last lines of stderr. It reads to the end, so that the program never blocks on that pipe.
+/// Returns the last non-blank lines of stderr, redacted, shortened and joined by ` | `. It reads to the end, so that the program
+/// never blocks on that pipe.
 fn last_lines(mut stderr: ChildStderr, secrets: &Secrets) -> String {
     let tail = OutputTail::default();
     let _ = io::copy(&mut stderr, &mut &tail);

@@ -36,7 +36,8 @@ impl Session {
         Ok(Self { connection, memo: HashMap::new(), memo_bytes: 0, unaudited: Vec::new(), must_audit: false })
     }
 
-    /// The possible states after a call.
+    /// The states that can follow `state` after `call`, from the memo or else from the model. Empty if the model rejects the
+    /// call.
     pub(super) fn step(&mut self, state: &State, call: &Call) -> Result<Vec<State>, String> {
         let question = (state.clone(), call.clone());
         if let Some(next) = self.memo.get(&question) {
@@ -46,7 +47,7 @@ impl Session {
         Ok(self.memo[&question].clone())
     }
 
-    /// Asks for these steps together, so that [`Self::step`] need not wait for each.
+    /// Memoizes the answers for these pairs of state and call, asking in batches, so that [`Self::step`] need not wait for each.
     pub(super) fn prefetch(&mut self, steps: &[(&State, &Call)]) -> Result<(), String> {
         let mut batch = Vec::new();
         for &(state, call) in steps {
@@ -61,7 +62,8 @@ impl Session {
         self.learn(&batch)
     }
 
-    /// Puts the answers to these questions into the memo.
+    /// Asks the model these questions and memoizes the answers, after emptying a memo that has grown too large. It also queues
+    /// accepted writes for `audit`, and runs that when it is due.
     fn learn(&mut self, questions: &[Question]) -> Result<(), String> {
         if self.memo_bytes > LARGEST_MEMO {
             self.memo.clear();
@@ -106,7 +108,8 @@ impl Session {
         Ok(())
     }
 
-    /// Checks that the model is deterministic, which the memo would hide: repeats questions in another order, to a new process.
+    /// Ends the session with two checks of the model. It must accept a sample of the accepted writes without their result too.
+    /// It must also be deterministic, so memoized questions are repeated in another order, to a new process.
     ///
     /// Returns why the questions were not pipelined, if they were not.
     pub(super) fn confirm(mut self) -> Result<Option<String>, String> {

@@ -32,7 +32,7 @@ impl Endpoints {
         Self { proxy: HttpsProxy::resolve(&variable), ..self }
     }
 
-    /// The nodes, without growler's proxies.
+    /// One `Endpoint` per URL, named `n1`, `n2`, …, that is connected to directly and not through a fault proxy.
     pub(crate) fn nodes(&self) -> Vec<Endpoint> {
         let named = node_names(self.urls.len()).into_iter().zip(&self.urls);
         named.map(|(name, url)| Endpoint { name, url: url.clone(), connect_to: None }).collect()
@@ -55,7 +55,8 @@ impl Endpoints {
         Ok(Settings::resolve(&variable, &self.all(), profile, region, self.cacert.as_deref())?)
     }
 
-    /// Checks that the endpoints are valid, and local unless `allow_remote`.
+    /// Checks that the endpoints are valid HTTP(S) URLs, and on this machine unless `allow_remote`. Also checks the region,
+    /// proxy, CA certificate and AWS settings.
     pub(crate) fn check(&self, allow_remote: bool) -> anyhow::Result<()> {
         if self.aws.region.is_some() && !self.regions.is_empty() {
             bail!("--region: --endpoint REGION=URL already names the regions");
@@ -79,12 +80,13 @@ impl Endpoints {
         self.settings().map(drop)
     }
 
-    /// Whether any is on another machine.
+    /// Whether any node's URL is a valid HTTP(S) URL of another machine.
     pub(crate) fn is_remote(&self) -> bool {
         self.urls.iter().any(|url| is_loopback(url).is_ok_and(|is_local| !is_local))
     }
 
-    /// As [`Endpoints::check`], for an external client: a URL may have any scheme, and credentials.
+    /// Checks the URLs for use by an external client program: each needs a host and a port, and must be on this machine unless
+    /// `allow_remote`. Any scheme is allowed, and so are credentials.
     pub(crate) fn check_for_client(&self, allow_remote: bool) -> anyhow::Result<()> {
         for url in &self.urls {
             let parsed = reqwest::Url::parse(url).ok().filter(|url| url.port_or_known_default().is_some());
@@ -106,7 +108,7 @@ fn variable(name: &str) -> Option<String> {
     std::env::var(name).ok()
 }
 
-/// True for an endpoint on this machine: an address of the loopback range, or `localhost`.
+/// Whether the host of `url` is a loopback address or `localhost`. Fails unless `url` is an HTTP(S) URL with a host.
 fn is_loopback(url: &str) -> anyhow::Result<bool> {
     let parsed = reqwest::Url::parse(url)
         .with_context(|| format!("--endpoint {url}: not a URL; it must begin with http:// or https://"))?;
@@ -122,7 +124,7 @@ fn is_local(host: &str) -> bool {
     address.map_or(host == "localhost", |a| a.is_loopback())
 }
 
-/// `n1`, `n2`, …
+/// The names of `count` nodes: `n1`, `n2`, …
 pub(super) fn node_names(count: usize) -> Vec<String> {
     (1..=count).map(|i| format!("n{i}")).collect()
 }

@@ -41,13 +41,13 @@ pub(crate) struct StoreNode {
 }
 
 impl StoreNode {
-    /// Its cell or region, each of which is a cluster of its own. None in a store that is one cluster.
+    /// The name of the node's cell or region, each of which is a cluster of its own. `None` in a store that is one cluster.
     pub(crate) fn cluster(&self) -> Option<String> {
         self.cell.clone().or_else(|| self.region.clone())
     }
 }
 
-/// Whether a node is started with the store.
+/// A node's membership state, which decides whether it is started with the store: only members and leaving nodes are.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum NodeState {

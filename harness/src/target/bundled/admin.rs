@@ -42,7 +42,8 @@ impl AdminClient {
         Ok(self.newest().await?.1)
     }
 
-    /// Sends a change to the member with the newest map, and to no other: a split must not be repeated.
+    /// Sends a change to the member with the newest cluster map, and returns the map in its response. It never retries on another
+    /// node, because a partition split must not be repeated.
     pub(crate) async fn change(&self, request: &AdminRequest) -> Result<ClusterView, String> {
         call(&self.world, &self.secret, self.newest().await?.0, request).await
     }

@@ -112,7 +112,8 @@ impl LocalCluster {
         self.hosts().into_iter().filter(runs).collect()
     }
 
-    /// Succeeds if every partition has a leader, or every node sees the other members as up. The error says what is missing.
+    /// Succeeds if no running node still waits to be admitted, and every partition has a leader (leader store) or every running
+    /// member sees the other members of its cell as up (quorum store). The error says what is missing.
     pub(super) async fn ready(&self) -> Result<(), String> {
         if let Some(host) = self.running().iter().find(|host| self.processes.must_join(&host.node.name)) {
             return Err(format!(
@@ -172,7 +173,8 @@ impl LocalCluster {
         Ok(view)
     }
 
-    /// Splits every partition once, and waits until that is done. False if there are too many, or it fails or times out.
+    /// Splits every open partition of a store without cells or regions once, and waits up to 10 s until that is done. Returns
+    /// false if that would make more than 16 partitions, or if it fails or times out.
     pub(crate) async fn split_all(self: Arc<Self>) -> bool {
         const PARTITIONS_MAX: usize = 16;
         let open = |view: ClusterView| -> Vec<String> {
@@ -311,7 +313,8 @@ impl Placements for LocalCluster {
 
 #[async_trait]
 impl Roles for LocalCluster {
-    /// Each partition's leader: of the replicas that claim to lead it, the one with the highest term.
+    /// Each partition's leader: of the replicas that claim to lead it, the one with the highest term. `None` for a partition that
+    /// no responding replica claims.
     async fn leaders(&self) -> BTreeMap<String, Option<NodeName>> {
         let mut best: BTreeMap<String, Option<(u64, NodeName)>> = BTreeMap::new();
         for (node, status) in self.statuses().await {

@@ -80,8 +80,8 @@ impl Layout {
         Ok(layout)
     }
 
-    /// Adds a node and chooses its ports. If its client port is in use, that is an error for a founder, and others take
-    /// any free one.
+    /// Adds a node and chooses its ports. With `first_port`, a node that runs gets that port plus its index as its client port.
+    /// If that one is in use, a founder fails, and any other node takes a free port.
     pub(super) fn add(&mut self, node: StoreNode) -> anyhow::Result<Host> {
         let offset = u16::try_from(self.hosts.len()).ok();
         let port = self.options.first_port.zip(offset).and_then(|(first, offset)| first.checked_add(offset));
@@ -115,7 +115,7 @@ impl Layout {
         self.options.data.join(node)
     }
 
-    /// Whether a node has lost its data, and its cluster has not.
+    /// Whether the node has no data, while its cell or region (or the whole store) has data from an earlier start.
     pub(super) fn must_rejoin(&self, node: &StoreNode) -> bool {
         self.founded.contains(&node.cluster()) && !has_data(&self.directory(&node.name))
     }
@@ -128,7 +128,7 @@ impl Layout {
         self.options.logs.join(node).join("node.log")
     }
 
-    /// One directed link from every node, and from the clients, to every node.
+    /// The links to proxy: one directed link to every node from each other node, and one from the clients.
     pub(super) fn links(&self) -> Vec<Link> {
         let mut links = Vec::new();
         for to in &self.hosts {
@@ -141,6 +141,7 @@ impl Layout {
     }
 
     /// Builds a node's command line, `growler store node …`. With `joins`, it joins a running cluster instead of founding one.
+    /// With `network`, it reaches the other nodes through those proxies. Also creates the node's log directory.
     pub(super) fn command(
         &self,
         node: &str,
@@ -198,8 +199,9 @@ impl Layout {
         })
     }
 
-    /// The options with the other nodes' addresses. A founder's peers are the founders, including removed ones: their names
-    /// identify the cluster. A joining node may contact any node of its cluster.
+    /// The command-line options, as name and value, that give `own` the nodes' addresses, zones, cells and regions. A founder's
+    /// `--peer`s are its cluster's founders, including removed ones, since their names identify the cluster. With `joins`, they
+    /// are all nodes of its cluster. Other nodes get `--address`.
     fn neighbours(&self, own: &Host, joins: bool, network: Option<&ProxyNetwork>) -> Vec<(&str, String)> {
         let mut options = Vec::new();
         for host in &self.hosts {

@@ -37,7 +37,7 @@ impl FatalError {
         std::fs::write(path, serde_json::to_vec(self)?)
     }
 
-    /// Reads and removes the file, so that the next start does not inherit the error.
+    /// Reads and removes the file, so that the next start does not inherit the error. `None` if it is missing or malformed.
     pub(super) fn take(path: &Path) -> Option<Self> {
         let json = std::fs::read(path).ok()?;
         let _ = std::fs::remove_file(path);

@@ -48,7 +48,8 @@ impl NodeProcesses {
         Self { nodes: Mutex::default(), earlier_exits: Mutex::default(), network, shortage: Arc::default() }
     }
 
-    /// Sets the command of a node that is new or dead. It `must_join` if it has no data yet.
+    /// Sets the command of a node that is new or dead, without starting it. `must_join` says that it has no data yet, so that its
+    /// cluster must admit it.
     pub(super) fn declare(&self, command: NodeCommand, must_join: bool) -> anyhow::Result<()> {
         let error_file = FatalError::file_beside(&command.log);
         // Remove any error file that an earlier start on the same data left.
@@ -70,7 +71,7 @@ impl NodeProcesses {
         self.node(node, "join").is_ok_and(|node| node.joining.lock().is_some())
     }
 
-    /// The crashes, in order of time.
+    /// The process exits that growler did not cause, in order of time, including those of nodes that were since declared again.
     pub(crate) fn unexpected_exits(&self) -> Vec<Exit> {
         let mut exits = self.earlier_exits.lock().clone();
         exits.extend(self.all().iter().flat_map(|node| node.process.unexpected_exits()));
@@ -85,7 +86,7 @@ impl NodeProcesses {
             .map(|exit| exit.time)
     }
 
-    /// A node that has exited with an error, and that error.
+    /// The name and error message of the first node that has left an error file, which is removed.
     pub(super) fn fatal_error(&self) -> Option<(NodeName, String)> {
         self.all()
             .iter()

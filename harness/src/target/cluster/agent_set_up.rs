@@ -50,7 +50,8 @@ impl Nodes {
 }
 
 impl OwnCluster {
-    /// What the agents' hosts lack for this kind of fault, with the remedies.
+    /// Describes what the agents' hosts lack for this kind of fault, with the remedies. `None` if nothing is lacking, or without
+    /// agents.
     pub(super) async fn hosts_lack(&self, kind: &str) -> Option<String> {
         self.nodes.agents.get()?.lacks(kind).await
     }

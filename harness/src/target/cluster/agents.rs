@@ -59,7 +59,7 @@ struct AgentNode {
     reported_log: Mutex<LogStatus>,
 }
 
-/// The agents that were reached, and why the others were not.
+/// The result of trying to connect to all agents: those that were reached, and why the others were not.
 pub(super) struct Attempt {
     agents: Agents,
     failures: BTreeMap<NodeName, ConnectError>,
@@ -116,7 +116,8 @@ impl Attempt {
         self.agents.nodes.keys().find(|node| self.agents.pid(node).is_some())
     }
 
-    /// Whether the missing agents may be reachable after `set-up`, which may create the hosts or install growler on them.
+    /// Whether connecting should be retried after the cluster file's `set-up` command, which may create the hosts or install
+    /// growler on them. True if the file has one, some agent was not reached, and no node is locked by another run.
     pub(super) fn needs_set_up(&self) -> bool {
         let is_locked = self.failures.values().any(|failure| matches!(failure, ConnectError::Locked(_)));
         self.agents.file.set_up.is_some() && !self.failures.is_empty() && !is_locked
@@ -129,7 +130,8 @@ impl Attempt {
             .collect()
     }
 
-    /// Fails unless every agent was reached, and heals the faults that earlier runs have left.
+    /// Heals the faults that earlier runs have left, and returns the agents. Fails if a fault remains, or, after closing the
+    /// connections, if any agent was not reached.
     pub(super) async fn complete(self) -> anyhow::Result<Agents> {
         if !self.failures.is_empty() {
             self.agents.close().await;
@@ -153,7 +155,8 @@ impl Attempt {
     }
 }
 
-/// Renders a node's commands, and creates its log.
+/// Builds the configuration of the agent of the node that `variables` belong to, by filling in its command templates. If the node
+/// has a `logs` command, it also creates an empty local log file.
 fn config(file: &ClusterFile, variables: &Variables) -> anyhow::Result<AgentConfig> {
     let node = &file.nodes[&variables.own.node];
     let keys = node.agent().context("the node has no `agent`")?;
@@ -209,7 +212,7 @@ impl Agents {
         all
     }
 
-    /// The ends of supervised servers since the last call.
+    /// Takes the terminations of supervised servers since the last call, each with its node and time.
     pub(super) fn take_server_ends(&self) -> Vec<(NodeName, Instant, ServerEnd)> {
         let mut all = Vec::new();
         for (name, node) in &self.nodes {
@@ -233,7 +236,8 @@ impl Agents {
         join_all(self.nodes.values().map(|node| node.remote.list_settled_processes())).await;
     }
 
-    /// Notes on the faults that were shorter than planned, since the last call.
+    /// Takes one sentence for each fault that ended early since the last call, because its agent was lost or something else
+    /// restarted the node.
     pub(super) fn take_early_ends(&self) -> Vec<String> {
         let mut notes = Vec::new();
         for (name, node) in &self.nodes {
@@ -248,7 +252,8 @@ impl Agents {
         notes
     }
 
-    /// What the hosts lack for this kind of fault, with the remedies.
+    /// Describes, per group of nodes, what the hosts lack for this kind of fault, with the remedies. If they lack nothing, a
+    /// `pid` that does not name the node's server is reported instead. `None` if the fault can be injected.
     pub(super) async fn lacks(&self, kind: &str) -> Option<String> {
         let mut lacking: BTreeMap<String, Vec<&str>> = BTreeMap::new();
         for facility in Facility::needed_by(kind) {
@@ -308,7 +313,8 @@ impl Agents {
         self.file.deadline.saturating_add(self.file.lease)
     }
 
-    /// Heals an effect, if it may be active.
+    /// Has the node's agent heal `effect`, a fault on its host, if that may be active. Retries for up to the deadline plus the
+    /// lease.
     async fn undo(&self, node: &str, effect: Effect) -> Result<(), String> {
         self.heals.heal(self, &fault_name(effect, node), self.patience()).await
     }

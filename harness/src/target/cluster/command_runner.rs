@@ -60,7 +60,7 @@ impl Outage {
         }
     }
 
-    /// Its name in the journal.
+    /// The name of the journal entry for this outage of `node`, such as `kill n1`.
     fn entry(self, node: &str) -> String {
         format!("{} {node}", self.action())
     }
@@ -128,7 +128,8 @@ struct InFlight {
 }
 
 impl InFlight {
-    /// Waits until an injection has had its effect, or can no longer arrive.
+    /// If an injection may still arrive, waits until `has_effect` is true or its time has passed, and then clears it. With
+    /// `is_masked` it waits the whole time.
     async fn await_injection<F: Future<Output = bool>>(&mut self, has_effect: impl Fn() -> F) {
         while self.injection.is_some_and(|latest| Instant::now() < latest)
             && (self.is_masked || !has_effect().await)
@@ -213,7 +214,8 @@ impl CommandRunner {
         self.transport.execute(command, None).await.map_err(|failure| self.note_failure(what, failure))
     }
 
-    /// Adds the command's key to its failure, and records a resource shortage that made `start` fail.
+    /// Prefixes the failure's reason with `what`, the command's key in the cluster file, and adds advice to a failed `resume`. It
+    /// also records a resource shortage that made `start` fail.
     fn note_failure(&self, what: &str, mut failure: Failure) -> Failure {
         let advice = if what == "resume" && self.has_unprobed_node() { SET_READY } else { "" };
         failure.reason = format!("{what}: {}{advice}", failure.reason);
@@ -226,7 +228,8 @@ impl CommandRunner {
         self.track(what, self.transport.execute(command, None), late).await
     }
 
-    /// Awaits a command. If its outcome is indeterminate, sets `late` to the time until which it may still take effect.
+    /// Awaits `command`, whose key in the cluster file is `what`. If its outcome is indeterminate or this future is dropped,
+    /// `late` is left as the time until which the command may still take effect. Otherwise `late` keeps its value.
     async fn track(
         &self,
         what: &str,
@@ -242,7 +245,8 @@ impl CommandRunner {
         outcome.map(drop).map_err(|failure| failure.reason)
     }
 
-    /// Renders a command for a node, runs it, and returns its output.
+    /// Fills `template` with a node's `variables`, runs it, and returns its output. `what` is its key in the cluster file, which
+    /// errors name.
     pub(super) async fn run(
         &self,
         what: &str,
@@ -253,7 +257,8 @@ impl CommandRunner {
         self.execute(what, &command).await.map_err(|failure| failure.reason)
     }
 
-    /// Runs a probe once. Returns its output if it succeeds.
+    /// Runs the probe `is` once for the node of `variables`. `what` is its key in the cluster file. On success, returns the
+    /// command's output, the URL that matched, or the text found in the log.
     pub(super) async fn holds(
         &self,
         what: &str,
@@ -328,15 +333,16 @@ impl CommandRunner {
         }
     }
 
-    /// The node's `start` command, or `upgrade` while it is upgraded.
+    /// The node's `start` command, or `upgrade` while it is upgraded, with its variables filled in.
     fn start_command(&self, variables: &Variables) -> Result<String, String> {
         let start = &self.commands(&variables.own.node)?.start;
         let upgrade = self.file.nodes[&variables.own.node].upgrade.as_ref();
         render("start", variables, upgrade.filter(|_| variables.upgraded().exists()).unwrap_or(start))
     }
 
-    /// Tries the node's own endpoint. Without one, only `ready` shows that the node responds, since the shared endpoint
-    /// may be a proxy in front of a dead node.
+    /// Connects to the node's own endpoint, and returns how it reacts. Without one, only a successful `ready` gives `Responds`,
+    /// since a shared endpoint may be a proxy in front of a dead node. Failing that, it tries the endpoint that the file gives to
+    /// every node alike, or assumes `Accepts` if there is none.
     pub(super) async fn contact(&self, node: &str) -> Contact {
         match self.file.own_endpoint(node) {
             Some(endpoint) => self.contact_at(node, endpoint).await,
@@ -345,7 +351,7 @@ impl CommandRunner {
         }
     }
 
-    /// Tries the endpoint that the file gives to every node alike. `None` if there is no such endpoint.
+    /// Connects to the endpoint that the file gives to every node alike, and returns how it reacts. `None` if there is none.
     async fn contact_repeated(&self, node: &str) -> Option<Contact> {
         Some(self.contact_at(node, self.file.repeated_endpoint()?).await)
     }
@@ -375,8 +381,9 @@ impl CommandRunner {
         }
     }
 
-    /// Tries to reach the node, to confirm or contradict a failed `status`. `None` if that shows nothing. A response
-    /// from a repeated endpoint does not count, since it may come from another node.
+    /// Tries to reach the node by its endpoint or its `ready` probe, to confirm or contradict a failed `status`. `None` if that
+    /// shows nothing. A response from an endpoint that all nodes have in common does not count, since it may come from another
+    /// node.
     async fn corroborate(&self, node: &str) -> Option<Contact> {
         match self.file.own_endpoint(node) {
             Some(endpoint) => Some(self.contact_at(node, endpoint).await),
@@ -387,7 +394,8 @@ impl CommandRunner {
         }
     }
 
-    /// Observes the node's state. A failed `status` that nothing confirms is tried again, since one failure is no evidence.
+    /// Observes the node's state with `status`, or without that command by its endpoint, its agent's report or `ready`. A failed
+    /// `status` that nothing confirms is tried up to three times, since one failure is no evidence.
     pub(super) async fn observe(&self, node: &str) -> Observation {
         for _ in 1..FIRST_OBSERVATIONS {
             match self.observe_once(node).await {
@@ -415,7 +423,8 @@ impl CommandRunner {
         }
     }
 
-    /// Waits up to `deadline` for the node to reach the state `wanted`, after `command` has succeeded.
+    /// Polls until the node is in the state `wanted`, and fails after the cluster file's `deadline`. `command` is the command
+    /// that should have brought it there; it is only quoted in the error.
     async fn verify(&self, node: &str, command: &str, wanted: ProcessState) -> Result<(), String> {
         let began = Instant::now();
         let deadline = self.file.deadline;
@@ -439,12 +448,12 @@ impl CommandRunner {
         }
     }
 
-    /// The node that a custom fault targets. `None` if its commands name no node.
+    /// `Some(node)` if the commands of the custom fault `name` name a node, and `None` if the fault is not aimed at one node.
     pub(super) fn custom_target<'n>(&self, name: &str, node: &'n str) -> Option<&'n str> {
         self.file.has_per_node_fault(name).then_some(node)
     }
 
-    /// A custom fault's name in the journal.
+    /// The name of the journal entry for the custom fault `name`. It includes `node` only if the fault's commands name a node.
     fn custom_entry(&self, name: &str, node: &str) -> String {
         match self.custom_target(name, node) {
             Some(node) => format!("fault {name} on {node}"),
@@ -478,7 +487,7 @@ fn probe_log(variables: &Variables, text: &str, offset: u64) -> Result<String, F
     }
 }
 
-/// A file's text after this offset.
+/// The text of the file at `path` from byte `offset` on, decoded lossily.
 fn since(path: &str, offset: u64) -> std::io::Result<String> {
     let mut file = File::open(path)?;
     file.seek(SeekFrom::Start(offset))?;

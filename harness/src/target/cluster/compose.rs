@@ -11,7 +11,8 @@ use crate::spec::ClusterFile;
 use crate::target::stack::Stack;
 
 impl CommandRunner {
-    /// Runs `set-up`, which may build an image or write files, and then starts the stack. Returns the runner with the completed file.
+    /// Runs the cluster file's `set-up` command, which may build an image or write files, and then starts the stack. Returns the
+    /// runner with its cluster file completed for the running containers. On failure it removes the stack and runs `tear-down`.
     pub(super) async fn start_stack(mut self, stack: &Stack, logs: &Path) -> anyhow::Result<Self> {
         let started = async {
             self.set_up().await.map_err(anyhow::Error::msg)?;

@@ -13,7 +13,7 @@ use growler_nemesis::cluster::{ClusterError, CustomFaults};
 use super::{Nodes, error};
 
 impl Nodes {
-    /// The node whose variables a command gets if it names no node.
+    /// The name of the first node, whose template variables a command gets if it names no node.
     fn first(&self) -> &str {
         self.node_variables.keys().next().map_or("", String::as_str)
     }

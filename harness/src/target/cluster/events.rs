@@ -48,21 +48,23 @@ impl OwnCluster {
         nemesis::latest_own_exit(&self.nodes.processes, node).map(|exit| exit.time)
     }
 
-    /// What a child of growler logged last before this exit.
+    /// The last line that a node which is growler's child process logged before `exit`. `None` if there is none.
     pub(in crate::target) fn last_line(&self, exit: &growler_nemesis::Exit) -> Option<String> {
         let log = self.nodes.processes.log(&exit.node)?;
         let own = nemesis::own_exit_until(&self.nodes.processes, &exit.node, exit.time)?;
         last_log_lines(&log, own.log_length).pop()
     }
 
-    /// The exits of growler's children since the last call.
+    /// Takes the exits of growler's child processes that growler did not cause, since the last call.
     pub(in crate::target) fn take_local_exits(&self) -> Vec<growler_nemesis::Exit> {
         let mut exits = self.nodes.processes.unexpected_exits();
         let taken = std::mem::replace(&mut *self.exits_taken.lock(), exits.len());
         exits.split_off(taken)
     }
 
-    /// Takes all events except the exits of growler's children, for a run or a window of a watch that ends at `end`.
+    /// Takes the node log's events, except the exits of growler's child processes, for a run or a window of a watch that ends at
+    /// `end`. It first waits for any agents (growler processes on the nodes' hosts) to confirm their nodes' exits; `interrupt`
+    /// shortens that wait.
     pub(in crate::target) async fn take_events(
         &self,
         clock: RunClock,

@@ -39,13 +39,13 @@ pub(super) trait Heal: Send + Sync {
     /// Tries once, in bounded time, to heal a fault. Succeeds, and forgets the fault, only if it has verified the heal.
     async fn try_heal(&self, name: &str) -> Result<(), String>;
 
-    /// Says that a fault remains, and how to heal it.
+    /// Returns a sentence that says that a fault remains, `why`, and the command that heals it.
     fn describe_unhealed(&self, OpenFault { name, command }: &OpenFault, why: &str) -> String {
         format!("`{name}` is not healed: {why}; heal it with `{command}`")
     }
 }
 
-/// Runs the heals that the nemesis waits for, and remembers when the first ran out of time.
+/// Runs the heal loop for single faults, and remembers when a heal first failed for good, after all its retries.
 #[derive(Debug, Default)]
 pub(super) struct HealTracker {
     gave_up: Mutex<Option<Instant>>,
@@ -64,7 +64,7 @@ impl HealTracker {
         self.gave_up.lock().is_some()
     }
 
-    /// When a heal first ran out of time since the last call.
+    /// Takes the time at which a heal first ran out of time since the last call. `None` if none has.
     pub(super) fn take_gave_up(&self) -> Option<std::time::Instant> {
         self.gave_up.lock().take().map(Instant::into_std)
     }
@@ -106,7 +106,7 @@ impl HealReport {
     }
 }
 
-/// Heals all open faults concurrently.
+/// Heals the open faults of all `sources` concurrently, retries each for up to `patience`, and reports the outcome of each.
 pub(super) async fn all(sources: &[&dyn Heal], patience: Duration) -> HealReport {
     let mut heals = Vec::new();
     for source in sources {

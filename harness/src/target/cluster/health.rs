@@ -48,14 +48,14 @@ fn checks(file: &ClusterFile, node: &str) -> Vec<HealthCheck> {
     checks
 }
 
-/// A URL that the file gives a node for another purpose, and that can serve as a health probe.
+/// Selects one of a node's URLs in the cluster file to use as a health probe: its `endpoint`, or that of its `leads` probe.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Page {
     Endpoint,
     Leads,
 }
 
-/// What `doctor` says of a node after its trials.
+/// One node's health, as `growler doctor` reports it after trying each fault.
 #[derive(Debug, serde::Serialize)]
 pub(crate) struct NodeHealth {
     pub(crate) node: String,
@@ -71,7 +71,7 @@ impl HealthProbes {
     /// The pause between two probes of a node, each of which may run commands.
     pub(crate) const INTERVAL: Duration = Duration::from_millis(200);
 
-    /// False if nothing shows this node's health.
+    /// Whether any check applies to this node: its agent, `status`, its own endpoint, or a `ready` that is not a log probe.
     pub(crate) fn covers(&self, node: &str) -> bool {
         !checks(&self.0.file, node).is_empty() || self.has_ready(node)
     }
@@ -84,7 +84,7 @@ impl HealthProbes {
         matches!(self.0.file.nodes[node].lifecycle, Lifecycle::Process(_))
     }
 
-    /// Probes a node once. The error is redacted.
+    /// Runs all health checks of a node once, `ready` last, and returns the first failure with secrets redacted.
     pub(crate) async fn probe(&self, node: &str) -> Result<(), Unhealthy> {
         self.probe_process(node).await?;
         self.probe_ready(node).await
@@ -103,7 +103,7 @@ impl HealthProbes {
         Ok(())
     }
 
-    /// Runs the node's `ready` probe, if it has one. Call it once `probe_process` has succeeded.
+    /// Runs the node's `ready` probe. Succeeds if it has none, or only a log probe. Call it once `probe_process` has succeeded.
     pub(crate) async fn probe_ready(&self, node: &str) -> Result<(), Unhealthy> {
         let Some(ready) = self.0.file.nodes[node].live_ready() else { return Ok(()) };
         self.probe_condition(node, "ready", ready).await
@@ -198,15 +198,16 @@ impl HealthProbes {
 }
 
 impl OwnCluster {
-    /// The probes of the nodes' own health. `None` if every node serves every request, which shows its health better.
+    /// The probes of the nodes' own health, if clients use one shared endpoint or only the leader. Otherwise `None`, because
+    /// every node then serves requests, which shows its health better.
     pub(crate) fn health_probes(&self) -> Option<HealthProbes> {
         let file = self.file();
         let is_needed = file.shared_endpoint.is_some() || file.leader_only.is_some();
         is_needed.then(|| HealthProbes(Arc::clone(&self.nodes)))
     }
 
-    /// The nodes' own endpoints behind the cluster's shared one. `None` if a node has none, or if a signed request
-    /// would lose TLS.
+    /// The nodes' own endpoints, which bypass the cluster's shared one. A `tcp://` endpoint gets the shared one's scheme. `None`
+    /// without a shared endpoint, if a node has no endpoint of its own, or if using it would drop TLS.
     pub(crate) fn direct_endpoints(&self) -> Option<Vec<Endpoint>> {
         self.file().shared_endpoint.as_ref()?;
 
@@ -224,13 +225,15 @@ impl OwnCluster {
         Some(endpoints)
     }
 
-    /// Waits up to `deadline` for each node to be healthy. Empty if [`OwnCluster::health_probes`] is `None`.
+    /// Waits up to the cluster file's `deadline` for each node to be healthy, and returns each node's final health. Empty unless
+    /// clients use one shared endpoint or only the leader.
     pub(crate) async fn await_health(&self) -> Vec<NodeHealth> {
         let Some(probes) = self.health_probes() else { return Vec::new() };
         join_all(self.file().nodes.keys().map(|node| probes.await_health(node))).await
     }
 
-    /// Notes where the nodes listen. Call it before the first fault.
+    /// For nodes with agents behind a shared endpoint, records the ports on which each listens and whether it is down, as the
+    /// baseline of later health checks. Call it before the first fault.
     pub(crate) async fn note_listeners(&self) {
         if let Some(agents) = self.nodes.agents.get().filter(|_| self.file().shared_endpoint.is_some()) {
             agents.note_listeners().await;
@@ -238,7 +241,8 @@ impl OwnCluster {
         }
     }
 
-    /// Waits until the cluster's shared endpoint accepts connections, which no node's start has waited for.
+    /// Waits until the cluster's shared endpoint accepts connections, and fails after the file's `deadline`. Does nothing without
+    /// such an endpoint, or if the file merely repeats one URL for nodes that neither growler nor its agents run.
     pub(super) async fn await_shared_endpoint(&self) -> anyhow::Result<()> {
         let file = self.file();
         let Some(shared) = &file.shared_endpoint else { return Ok(()) };

@@ -63,7 +63,8 @@ pub(super) struct Journal {
 }
 
 impl Journal {
-    /// Opens and locks the journal of this cluster file. Fails if another run holds it.
+    /// Opens or creates the journal of the cluster file at `cluster`, locks and reads it, and registers its entries' secrets for
+    /// redaction. Fails if another run holds it, or if it is damaged.
     pub(super) fn open(cluster: &Path) -> anyhow::Result<Self> {
         let (path, file) = locate(cluster)?;
         let Ok(mut file) = Flock::lock(file, FlockArg::LockExclusiveNonblock) else {
@@ -111,12 +112,13 @@ impl Journal {
         }
     }
 
-    /// The command that heals an open fault.
+    /// The command that heals the fault named `what`, such as `kill n1`. `None` if the journal does not list it.
     pub(super) fn command(&self, what: &str) -> Option<String> {
         self.file.lock().1.get(what).map(Entry::command)
     }
 
-    /// Whether a custom fault's `proof` succeeded before its `begin`. None unless the fault is open.
+    /// Whether the `proof` probe of the custom fault named `what` already succeeded before the fault was injected. `None` if the
+    /// journal does not list it.
     pub(super) fn proof_held_before(&self, what: &str) -> Option<bool> {
         self.file
             .lock()
@@ -125,12 +127,13 @@ impl Journal {
             .map(|entry| matches!(entry, Entry::Detailed { proof_held_before: true, .. }))
     }
 
-    /// Records a fault and the command that heals it. Call it before the fault is injected.
+    /// Durably records the fault named `what`, and `mend`, the command that heals it. Call it before the fault is injected.
     pub(super) fn breaks(&self, what: &str, mend: &str) -> std::io::Result<()> {
         self.record(what, mend.to_owned(), false)
     }
 
-    /// Like `breaks`, and also records whether a custom fault's `proof` succeeded before its `begin`.
+    /// Durably records the fault named `what` and the `command` that heals it, with the secrets in that command.
+    /// `proof_held_before` says whether a custom fault's `proof` probe already succeeded before its injection.
     pub(super) fn record(&self, what: &str, command: String, proof_held_before: bool) -> std::io::Result<()> {
         let secrets = self.secrets.values().filter(|secret| command.contains(secret));
         let secrets = Vec::from_iter(secrets.map(str::to_owned));
@@ -163,7 +166,8 @@ impl Journal {
     }
 }
 
-/// Opens the journal beside the cluster file or, if that directory is read-only, in one of this user's.
+/// Opens or creates the journal of the cluster file at `cluster`, and returns its path and file. It is beside the cluster file
+/// or, if that directory is not writable and has no journal, in a private state directory of this user.
 fn locate(cluster: &Path) -> anyhow::Result<(PathBuf, File)> {
     let beside = cluster.with_extension("broken.json");
     let error = match open_file(&beside) {

@@ -25,7 +25,8 @@ use crate::target::stack::Stack;
 /// The first port that growler assigns inside a namespace, where all are free.
 const FIRST_PORT: u16 = 15_001;
 
-/// The IP address of the node with this number, from 1.
+/// The IP address of the node with number `index`, from 1: that of its container in a stack, else that of its network namespace,
+/// else the one from the cluster file, which defaults to loopback.
 fn ip(file: &ClusterFile, stack: Option<&Stack>, index: usize) -> Ipv4Addr {
     if let Some(address) = stack.and_then(|stack| stack.address(file.nodes.keys().nth(index - 1)?)) {
         return address;
@@ -56,8 +57,8 @@ pub(super) fn choose_ports(
     Ok(all)
 }
 
-/// Creates each node's directory under `data`, and returns its template variables: its own addresses, and the other nodes'
-/// through its proxies.
+/// Creates each node's directory under `data`, and returns each node's template variables. They hold its own addresses and the
+/// other nodes', which are those of its proxies if there is a `network`.
 pub(super) fn node_variables(
     file: &ClusterFile,
     stack: Option<&Stack>,
@@ -105,7 +106,8 @@ pub(super) fn client_endpoints(
         .collect()
 }
 
-/// A proxy from every node to every port of every other node, and from the clients to every endpoint.
+/// Binds a proxy from the clients to each of the `endpoints`, given as node and URL. Unless the nodes have agents, which cut
+/// links themselves, it also binds one from every node to every port of every other node.
 pub(super) async fn proxies(
     file: &ClusterFile,
     ports: &BTreeMap<NodeName, Addresses>,
@@ -142,7 +144,7 @@ pub(super) async fn listeners(
     Ok(listeners)
 }
 
-/// The commands of the nodes that growler starts.
+/// Builds the `sh -c` command and environment of each node that is to be growler's child process, and creates its log directory.
 pub(super) async fn commands(
     file: &ClusterFile,
     node_variables: &BTreeMap<NodeName, Variables>,
@@ -178,7 +180,8 @@ pub(super) async fn commands(
     Ok(commands)
 }
 
-/// The shell commands that run a node.
+/// The shell script that runs a node: `run` with its variables filled in, or the node's `upgrade` command while the file that
+/// marks it as upgraded exists.
 fn script(node: &Node, run: &str, variables: &Variables) -> anyhow::Result<String> {
     let run = variables.fill(run)?;
     let Some(other) = &node.upgrade else { return Ok(run) };

@@ -43,7 +43,7 @@ impl OwnPort {
     }
 }
 
-/// What is known of one node's servers.
+/// The watch on one node's supervised server, and the terminations that it has seen and that are not yet taken.
 #[derive(Default)]
 struct Observed {
     watch: ServerWatch,
@@ -94,7 +94,7 @@ impl LocalServers {
         Self { ports, observed, _watches: watches }
     }
 
-    /// The ends of supervised servers since the last call.
+    /// Takes the terminations of supervised servers since the last call, each with its node and the time it was noticed.
     pub(super) fn take_ends(&self) -> Vec<(NodeName, Instant, ServerEnd)> {
         let mut all = Vec::new();
         for (node, observed) in &self.observed {
@@ -111,7 +111,8 @@ impl LocalServers {
         observed.note(crash);
     }
 
-    /// Fails if the server has survived the end of the node's processes.
+    /// Call it after killing the node's processes. Probes the node's port, twice if need be, and fails if a server is still
+    /// there. Succeeds without probing if the node has no known port, or runs in a network namespace.
     pub(super) async fn confirm_kill(&self, node: &str) -> Result<(), &'static str> {
         let Some(port) = self.ports.get(node) else { return Ok(()) };
         if !probe(&port.url).await.survives_kill(port.kind) {

@@ -17,7 +17,8 @@ impl OwnCluster {
 }
 
 impl Maintainer {
-    /// Runs a maintenance command with the variables of `node`. Dropping the future kills the command.
+    /// Runs `command`, a template, with the variables of `node`. `name` is its section's name, for errors. Dropping the future
+    /// kills the command.
     pub(crate) async fn run(&self, name: &str, command: &str, node: &str) -> Result<(), String> {
         let variables = self.0.variables(node).map_err(|error| error.to_string())?;
         self.0.runner.run(name, variables, command).await.map(drop)

@@ -32,7 +32,8 @@ pub(super) struct Changes {
 }
 
 impl Nodes {
-    /// Picks a running member that takes no part in the latest change. Successive calls rotate through them.
+    /// Picks a running member that takes no part in the latest change, and returns its template variables. Successive calls
+    /// rotate through such members. Fails, naming `action`, if none runs.
     fn bystander(&self, action: &'static str) -> Result<&Variables, ClusterError> {
         let mut changes = self.changes.lock();
         changes.turn += 1;
@@ -89,7 +90,8 @@ impl Nodes {
         emptied.map_err(|e| error("erase", node, &e.to_string()))
     }
 
-    /// Runs a command for some running member.
+    /// Runs `command` with the variables of a running member that takes no part in the latest change, and returns its output.
+    /// `action` names it in errors. Fails if `command` is `None`.
     async fn ask(&self, action: &'static str, command: Option<&String>) -> Result<Output, ClusterError> {
         let command =
             command.ok_or_else(|| error(action, "cluster", "the cluster file has no command for it"))?;
@@ -188,7 +190,8 @@ impl Placements for Nodes {
     }
 }
 
-/// The nodes that stdout names, or else those that stderr lists.
+/// Those of `nodes` that appear as words on stdout. If there are none, those on stderr's lines that consist only of node names;
+/// the result is empty if another line of stderr names a further node.
 fn parse_members(output: &Output, nodes: &[&str]) -> Vec<NodeName> {
     let named_in = |text: &str| -> Vec<NodeName> {
         let named = nodes.iter().filter(|node| words(text).any(|word| word == **node));

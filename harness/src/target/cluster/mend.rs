@@ -22,7 +22,8 @@ use crate::target::scratch::{Scratch, remove_abandoned_links};
 use crate::target::stack::removal::remove_abandoned;
 
 impl OwnCluster {
-    /// Heals the faults in a killed run's journal, and stops the nodes that it started.
+    /// Heals the faults in a killed run's journal and on its nodes' hosts, and stops the nodes that it started. For a cluster
+    /// file with `compose`, it instead removes all Compose stacks that killed runs have left.
     pub(crate) async fn mend(file: &Arc<ClusterFile>) -> anyhow::Result<HealReport> {
         if file.compose.is_some() {
             let removed = remove_abandoned().await?;

@@ -92,7 +92,7 @@ impl Observation {
         self.state() == NodeState::Known(state)
     }
 
-    /// Whether it runs, or at least its endpoint responds.
+    /// Whether the node runs, or its endpoint responds although `status` failed.
     pub(super) fn is_available(&self) -> bool {
         self.shows(ProcessState::Running) || matches!(self, Self::StatusFailed(_, Contact::Responds))
     }
@@ -110,13 +110,14 @@ impl Observation {
         }
     }
 
-    /// Whether the node is so surely down that growler may stop it after starting it. A failed `status` alone is not
-    /// enough, since a command that has never succeeded may just be wrong.
+    /// Whether the node is so surely down that, if growler starts it, growler may also stop it at the end. A failed `status`
+    /// alone is not enough, since a command that has never succeeded may just be wrong.
     pub(super) fn permits_ownership(&self) -> bool {
         self.is_surely_down() && !matches!(self, Self::StatusFailedAlone(_))
     }
 
-    /// Whether it is dead, and a broken path to its host cannot explain that.
+    /// Whether the node is dead on evidence that an unreachable host would not give: `status` or its agent says so, or its
+    /// endpoint refuses connections.
     pub(super) fn is_surely_down(&self) -> bool {
         match self {
             Self::Status(_) | Self::StatusFailedAlone(_) | Self::Agent { .. } => {
@@ -146,7 +147,7 @@ fn parse_state(output: &Output) -> ProcessState {
     on_stdout.or_else(|| output.stderr.lines().rev().find_map(named_state)).unwrap_or(ProcessState::Running)
 }
 
-/// The states that docker, systemd and kubectl print.
+/// Parses a line that is one of the state names which docker, systemd and kubectl print, in any case. `None` for any other line.
 fn named_state(line: &str) -> Option<ProcessState> {
     match line.trim().to_lowercase().as_str() {
         "running" | "active" | "up" => Some(ProcessState::Running),

@@ -11,7 +11,7 @@ use anyhow::Context;
 
 use crate::target::scratch::Scratch;
 
-/// The links of one run. They are removed with this value.
+/// Provides shell-safe paths, and owns the symbolic links that it makes for them. Dropping it removes the links.
 #[derive(Debug, Default)]
 pub(super) struct PlainPaths {
     directory: Option<Scratch>,

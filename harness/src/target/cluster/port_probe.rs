@@ -33,8 +33,9 @@ impl Reply {
         self == Self::Response || (port == PortKind::Assigned && self != Self::Refusal)
     }
 
-    /// Whether this reply shows that the server still runs after a pause. Silence does not, since the kernel accepts connections
-    /// for a paused process.
+    /// Whether this reply shows that the server still runs after a pause: any HTTP response but a gateway error does, and at an
+    /// assigned port anything but a refusal or silence. Silence never does, since the kernel accepts connections for a paused
+    /// process.
     pub(super) fn survives_pause(self, port: PortKind) -> bool {
         self != Self::Silence && self.survives_kill(port)
     }

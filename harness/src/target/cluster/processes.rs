@@ -13,7 +13,7 @@ use super::{Nodes, error};
 use crate::spec::{Lifecycle, Variables};
 
 impl Nodes {
-    /// The variables of a node's next start.
+    /// The template variables for the node's next start: those with which it joined the cluster, or else its initial ones.
     fn current_place(&self, node: &str) -> Result<Variables, ClusterError> {
         Ok(self.changes.lock().joined.get(node).unwrap_or(self.variables(node)?).clone())
     }

@@ -31,12 +31,14 @@ impl OwnCluster {
         self.nodes.runner.heals.has_given_up()
     }
 
-    /// Whether a command has stopped this node, and not yet started it again.
+    /// Whether growler has killed or shut down this external node by a command, or may have, and has not yet verified its
+    /// restart.
     pub(crate) fn holds_down(&self, node: &str) -> bool {
         self.nodes.runner.holds_down(node)
     }
 
-    /// Tries briefly to heal what is left. Returns a sentence for each fault that remains.
+    /// Makes up to two more attempts at each unhealed fault and each upgrade that has not been rolled back. Returns a sentence
+    /// for each that remains.
     pub(crate) async fn heal_again(&self) -> Vec<String> {
         self.nodes.heal_all(Duration::ZERO).await
     }
@@ -52,12 +54,14 @@ impl OwnCluster {
         self.nodes.runner.take_proof_notes()
     }
 
-    /// Notes on the commands that the shut-down skips.
+    /// One sentence for each command that the shutdown skips, a node's stop or the file's `tear-down`, because what it would
+    /// remove may have existed before this run.
     pub(crate) fn spared(&self) -> Vec<String> {
         self.nodes.runner.spared()
     }
 
-    /// Heals all faults, and stops what growler started. Returns the failures, as sentences.
+    /// Heals all faults, stops what growler started, and runs the file's `tear-down` unless the cluster may have existed before.
+    /// Returns the failures, as sentences.
     pub(crate) async fn shut_down(&self) -> Vec<String> {
         self.nodes.leave_as_found().await
     }
@@ -103,7 +107,8 @@ impl Heal for Rollback<'_> {
 }
 
 impl Nodes {
-    /// Heals all faults, and rolls back upgrades. Returns a sentence for each fault that remains.
+    /// Heals all faults, and then rolls back upgrades, retrying each for up to `patience`. Returns a sentence for each that
+    /// remains.
     async fn heal_all(&self, patience: Duration) -> Vec<String> {
         let healers = self.healers();
         // Record an intervention only if there is something to heal, since it would excuse any exit meanwhile.

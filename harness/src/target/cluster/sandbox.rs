@@ -40,7 +40,8 @@ fn unusable(mechanism: Mechanism) -> anyhow::Error {
 }
 
 impl Sandbox {
-    /// Sets the mechanisms up. Each node has an empty directory of its name in `data`.
+    /// Sets `mechanisms` up for `nodes`. Each node must already have an empty directory of its name in `data`, where its disk is
+    /// mounted. `seed` decides which packets a network fault hits.
     pub(super) async fn create(
         mechanisms: &[Mechanism],
         nodes: &[NodeName],
@@ -67,7 +68,8 @@ impl Sandbox {
         Ok(sandbox)
     }
 
-    /// Prepares the nodes' processes inside the sandbox, without starting them.
+    /// Prepares the nodes' processes inside the sandbox, without starting them. `listeners` are the addresses at which each node
+    /// may listen. `proxies` are notified when a node goes down or comes up, unless the nodes have network namespaces.
     pub(super) fn processes(
         &self,
         commands: Vec<NodeCommand>,

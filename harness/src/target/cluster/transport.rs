@@ -100,7 +100,8 @@ pub(super) trait Transport: Send + Sync {
     /// Runs a command to its end; with `inside`, in that node's network namespace if it has one.
     async fn execute(&self, command: &str, inside: Option<&str>) -> Result<Output, Failure>;
 
-    /// Runs a command that brings a node back, and marks its processes. They may be the node, so they outlive the deadline.
+    /// Runs a command that brings a node back, with the mark in its environment. Its processes may be the node, so they are not
+    /// killed at the deadline.
     async fn restart(&self, command: &str, _: Mark) -> Result<Output, Failure> {
         self.execute(command, None).await
     }
@@ -117,7 +118,7 @@ pub(super) trait Transport: Send + Sync {
         self.contact(url).await == Contact::Responds
     }
 
-    /// The body of a successful response.
+    /// Sends a GET request to `url`, and returns the response body. Fails on an error status, or without a response.
     async fn page(&self, url: &str) -> Result<String, Failure>;
 }
 
@@ -217,7 +218,8 @@ impl Shell {
         })
     }
 
-    /// Tries a plain TCP connection, for an endpoint that gave no HTTP response.
+    /// Tries a plain TCP connection, for an endpoint that gave no HTTP response. With the user's own client, which may not speak
+    /// HTTP, an accepted connection counts as `Responds`.
     async fn connect(&self, url: &str) -> Contact {
         let Ok(address) = resolve(url).await else { return Contact::Unreachable };
 

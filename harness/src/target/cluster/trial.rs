@@ -55,7 +55,8 @@ impl Trial {
 }
 
 impl OwnCluster {
-    /// Injects each kind of fault once, on the first node, and returns the outcomes. A kind that cannot be tried gets a reason.
+    /// Injects and heals each kind of fault once, on the first node, and returns one trial for each. A kind that cannot be tried
+    /// gets a reason instead, as do all that follow a failed heal.
     pub(crate) async fn try_out(&self) -> Vec<Trial> {
         if let Some(agents) = self.nodes.agents.get() {
             agents.list_settled_processes().await;
@@ -107,13 +108,14 @@ impl OwnCluster {
         trials
     }
 
-    /// Why disk faults would miss the node's data, if they would.
+    /// If the node has written nothing to its data directory, a sentence that says so: disk faults would then miss its data.
     fn unused_disk(&self, node: &str) -> Option<String> {
         let written = self.nodes.disks()?.counters(node).get("bytes_written").copied().unwrap_or(0);
         (written == 0).then(|| format!("{node} has written nothing to its directory `{{{{ data }}}}`"))
     }
 
-    /// Generates traffic and disk writes for a fault to hit, until the future is dropped.
+    /// Generates traffic to all endpoints for a fault of this `kind` to hit, and for a fault that fails disk calls also writes on
+    /// `node`. It runs until the future is dropped.
     async fn provoke(&self, kind: &str, node: &str) -> Infallible {
         let client = crate::target::probe_client::direct();
         loop {

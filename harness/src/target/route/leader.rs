@@ -57,7 +57,8 @@ impl Leader {
         !self.state.lock().writable.is_empty()
     }
 
-    /// Sends all of this client's requests to the leader from now on. For set-up, tear-down and probes.
+    /// Makes this client avoid all nodes but the leader, now and after each change of leader. It is for the clients of set-up,
+    /// tear-down and probes.
     pub(crate) fn steer(&self, client: &Arc<Client>) {
         let mut state = self.state.lock();
         state.clients.retain(|client| client.strong_count() > 0);
@@ -69,7 +70,8 @@ impl Leader {
         (0..self.nodes.len()).filter(|other| *other != node).collect()
     }
 
-    /// Records the outcome of a probe write, and steers the clients to the resulting leader.
+    /// Records whether the node at index `node` acknowledged a probe write, updates the leader, and points the clients registered
+    /// with `steer` at it.
     pub(crate) fn note(&self, node: usize, is_acknowledged: bool) {
         let mut state = self.state.lock();
         if !is_acknowledged {
@@ -84,8 +86,8 @@ impl Leader {
         }
     }
 
-    /// Probes the nodes at the indexes `members` with `write` until one acknowledges it, and records the outcomes, which steers
-    /// the clients. Fails after `within`, with each node's last error.
+    /// Probes the nodes at the indexes `members` with `write` until one acknowledges it, and records the outcomes, which updates
+    /// the leader. Fails after `within`, with each node's last error.
     pub(crate) async fn find<F: Future<Output = Result<(), String>>>(
         &self,
         members: &[usize],
@@ -123,7 +125,8 @@ impl Leader {
         format!("found no leader ({})", clauses.join("; "))
     }
 
-    /// Probes every node until the future is dropped. `write` says whether it acknowledged a write.
+    /// Keeps the leader up to date by probing every node, until the future is dropped. `write` sends a probe write to the node at
+    /// the given index, and returns whether it was acknowledged.
     pub(crate) async fn follow<F: Future<Output = bool>>(&self, write: impl Fn(usize) -> F) -> Infallible {
         join_all((0..self.nodes.len()).map(|node| self.keep_probing(node, &write))).await[0]
     }

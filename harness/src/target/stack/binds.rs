@@ -94,7 +94,7 @@ pub(super) async fn copy_sources(project: &mut Value, helper: &Helper) -> anyhow
     Ok(())
 }
 
-/// The written paths that are not inside another.
+/// The sorted paths of the sources that the stack could write to, without those that are inside another such path.
 fn written_roots(sources: &[Source]) -> Vec<&Path> {
     let mut roots: Vec<&Path> =
         sources.iter().filter(|source| source.is_written).map(|source| &*source.path).collect();

@@ -40,7 +40,8 @@ pub(super) fn isolate(project: &mut Value, name: &str, nodes: &[&str]) -> anyhow
     Ok(())
 }
 
-/// Checks that `node` is a service with one container and its own network. `network_mode: host` is left to `shared_resource`.
+/// Checks that `node` is a service with one container, and that any `network_mode` is `bridge` or `host`. The latter is rejected
+/// later, by `shared_resource`.
 fn check_node(project: &Value, node: &str) -> anyhow::Result<()> {
     let settings = project["services"].get(node).with_context(|| {
         let known = services(project).map(|(name, _)| name).join(", ");
@@ -61,7 +62,8 @@ pub(super) fn is_single(service: &Value) -> bool {
         .all(|count| count.as_u64().is_none_or(|count| count == 1))
 }
 
-/// The first setting through which a service reaches the host or other containers.
+/// The first setting through which a service reaches the host or containers outside the project, quoted for an error message.
+/// `None` if it has none.
 fn shared_resource(service: &Value) -> Option<String> {
     let is_foreign = |mode: &str| mode == "host" || mode.starts_with("container:");
     for key in ["network_mode", "pid", "ipc"] {
@@ -87,8 +89,8 @@ fn shared_resource(service: &Value) -> Option<String> {
         .map(|key| format!("`{key}`"))
 }
 
-/// Gives the copy new, empty volumes, also in place of external ones. A volume that stands for a host's directory becomes a bind
-/// mount, whose source is copied later.
+/// Gives the copy, whose project is called `name`, new empty volumes, also in place of external ones. A volume that stands for a
+/// host's directory becomes a bind mount, whose source is copied later. Fails for a volume on other storage.
 fn replace_volumes(project: &mut Value, name: &str) -> anyhow::Result<()> {
     let mut directories = BTreeMap::new();
     for (volume, settings) in entries_mut(project, "volumes") {

@@ -13,7 +13,7 @@ use super::isolation::is_single;
 use super::{LABEL, entries_mut};
 use crate::docker::{Docker, docker};
 
-/// How often to ask for a free subnet, which a concurrent run may take first.
+/// The most attempts to create a network with a free subnet, which a concurrent run may take first.
 const ATTEMPTS: usize = 5;
 
 /// Creates the networks of the copy called `name`, and rewrites `project` to use them with fixed addresses. Returns the address

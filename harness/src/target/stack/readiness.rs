@@ -41,7 +41,7 @@ impl Container {
         self.has_health("unhealthy") || self.0["State"]["ExitCode"] != 0
     }
 
-    /// A clause about a container that has exited or is unhealthy.
+    /// Describes a container that has exited or is unhealthy, as a clause such as `exited with 1` or `is unhealthy`.
     fn trouble(&self) -> String {
         let state = &self.0["State"];
         if self.status() == "exited" {
@@ -58,7 +58,8 @@ impl Container {
         }
     }
 
-    /// A probe that runs its health check now. Docker's own status may be a whole interval old.
+    /// A probe that runs the container's health check with `docker exec`, since Docker's own status may be a whole interval old.
+    /// `None` if it has no health check.
     fn health_check(&self) -> Option<Condition> {
         let test = self.0["Config"]["Healthcheck"]["Test"].as_array()?;
         let words: Vec<&str> = test.iter().filter_map(Value::as_str).collect();
@@ -126,7 +127,8 @@ pub(super) async fn await_health(project: &str, file: &ClusterFile) -> anyhow::R
     }
 }
 
-/// Gives the nodes their containers' health checks and stop signals.
+/// A copy of `file` in which each node has its container's health check, and the container's stop signal unless the file sets
+/// another than `SIGTERM`.
 pub(super) fn complete(file: &ClusterFile, containers: &[Container]) -> ClusterFile {
     let mut file = file.clone();
     for container in containers {
@@ -139,7 +141,8 @@ pub(super) fn complete(file: &ClusterFile, containers: &[Container]) -> ClusterF
     file
 }
 
-/// Saves the logs of the services that have failed, before the stack is removed. Returns a clause for each, to end an error.
+/// Saves the last 200 log lines of each failed service as `SERVICE/node.log` under `logs`. Returns text to append to an error:
+/// for each such service, a clause that begins with `; ` and quotes its last line.
 pub(super) async fn save_failures(project: &str, logs: &Path) -> String {
     let mut clauses = String::new();
     for container in inspect(project).await.unwrap_or_default().iter().filter(|one| one.has_failed()) {

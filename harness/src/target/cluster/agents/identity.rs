@@ -105,8 +105,9 @@ impl AgentNode {
         ))
     }
 
-    /// Checks that connections to the endpoint reach the node's processes. `delay` is the time that a forwarder gets to pass them
-    /// on. `strangers` carries across attempts the most connections that other clients opened and closed in one round.
+    /// Checks that connections to the endpoint reach the node's processes, directly or through a forwarder. `delay` is the time
+    /// that a forwarder gets to pass them on. `strangers` is the most connections that other clients opened and closed in one
+    /// round; it is updated, and carries over to the next attempt.
     async fn check_arrival(&self, delay: Duration, strangers: &mut usize) -> Result<(), String> {
         if matches!(self.trace_connections(CONNECTIONS, delay).await?, Arrival::Direct) {
             return Ok(());
@@ -126,7 +127,8 @@ impl AgentNode {
         Ok(())
     }
 
-    /// How many connections open and close at the node while growler opens and closes `count`.
+    /// Opens and closes `count` connections to the endpoint, and returns how many the agent saw open and close at the same times.
+    /// With 0, that measures other clients' traffic. `delay` is the time that a forwarder gets for each step.
     async fn count_arrivals(&self, count: usize, delay: Duration) -> Result<usize, String> {
         Ok(match self.trace_connections(count, delay).await? {
             Arrival::Direct => count,

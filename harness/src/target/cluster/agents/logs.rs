@@ -13,7 +13,7 @@ use growler_checker::finding::{Note, NoteKind};
 
 use super::{AgentNode, Agents};
 
-/// What is wrong with the `logs` commands.
+/// The problems with the nodes' `logs` commands: an error if `alarms` went unchecked, and notes for lesser ones.
 #[derive(Debug, Default)]
 pub(crate) struct LogHealth {
     /// Why some `alarms` are not checked.

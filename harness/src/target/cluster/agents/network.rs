@@ -21,7 +21,7 @@ use super::Agents;
 /// The firewall never blocks this port, even if no agent came through it, since it may lead to a jump host.
 const SSH_PORT: u16 = 22;
 
-/// What one node drops, by peer.
+/// The packet loss that one node's firewall applies, by sending peer.
 type Losses = BTreeMap<NodeName, Loss>;
 
 /// The faults on the links between nodes.
@@ -47,7 +47,8 @@ impl Links {
 }
 
 impl Agents {
-    /// The addresses from which peers see a node. An address that a peer has too, such as that of `docker0`, is left out.
+    /// The IP addresses from which peers see a node: those in the cluster file, or else those that its agent reports. An address
+    /// that a peer has too, such as that of `docker0`, is left out. Fails if none remains.
     pub(super) fn addresses(&self, name: &str) -> Result<BTreeSet<IpAddr>, String> {
         let node = self.nodes.get(name).ok_or("there is no such node")?;
         let mut addresses = match self.file.nodes[name].agent() {
@@ -140,7 +141,8 @@ impl Agents {
         }
     }
 
-    /// The client proxies, for a fault that only they can inject. Fails if `links` includes a link between nodes.
+    /// The client proxies, for a fault on `links` that only they can inject. Fails if `links` includes a link between nodes, or
+    /// if the run has no proxies. `action` is the verb for the error.
     fn proxies_for(&self, action: &'static str, links: &Grudge) -> Result<&ProxyNetwork, ClusterError> {
         if !split_links(links).1.is_empty() {
             return Err(self.error(action, "links", "between nodes, agents can only drop packets"));

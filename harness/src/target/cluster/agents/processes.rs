@@ -55,7 +55,8 @@ impl AgentNode {
         format!("{kill} # on the host of {}", self.endpoint)
     }
 
-    /// Like `manual_stop`, for a node whose `pid` did not find what `start` began. A command that used `pid` would stop nothing.
+    /// The command with which a user can stop a node whose `pid` did not find what `start` began: the file's `kill` command, or
+    /// else `kill PID` with a placeholder. A command that used `pid` would stop nothing.
     fn manual_stop_without_pid(&self) -> String {
         if self.config.spec.kill.is_some() {
             return self.manual_stop();
@@ -121,8 +122,9 @@ impl Agents {
         Ok(Shutdown { signal, exit_code: None, killed })
     }
 
-    /// Starts a node, for the first time or as a heal. It also succeeds if the node crashes after its restart, which
-    /// its state and its exits then show.
+    /// Starts a node, for the first time or as a heal, and waits for it to listen. It then ends the node's outage, reopens its
+    /// proxies, and updates the firewall rules if its addresses have changed. It also succeeds if the node crashes after a
+    /// restart, which its state and its exits then show.
     pub(in crate::target::cluster) async fn start(
         &self,
         runner: &CommandRunner,
@@ -239,8 +241,8 @@ impl Agents {
         started
     }
 
-    /// Reserves an outage within `max-unavailable`. During an upgrade it retries until `deadline`, because the previous
-    /// node may still be starting, and a rollback cannot be skipped.
+    /// Counts `target` as unavailable, or fails if that would exceed `max-unavailable`. During an upgrade it retries until the
+    /// file's `deadline`, because the previous node may still be starting, and a rollback cannot be skipped.
     async fn reserve_outage(&self, runner: &CommandRunner, target: &str) -> Result<(), String> {
         let is_upgrading = self.effects().iter().any(|(_, effect)| *effect == Effect::Upgraded);
         let began = Instant::now();
@@ -280,14 +282,14 @@ impl Agents {
         unstarted.any(|node| node.record.lock().has_run || node.remote.status().pid().is_some())
     }
 
-    /// Asks the agent of this node, or all agents, for their latest status.
+    /// Fetches the latest status from the agent of the node `target`, or from all agents if it is `None`.
     pub(in crate::target::cluster) async fn refresh(&self, target: Option<&str>) {
         let nodes = self.nodes.iter().filter(|(name, _)| target.is_none_or(|target| target == *name));
         join_all(nodes.map(|(_, node)| node.remote.refresh())).await;
     }
 
-    /// Waits until each agent has confirmed its node's exits up to `end`, and for missing processes to be replaced. A
-    /// lost agent gets as long as a heal would.
+    /// Waits until each agent has reported all of its node's exits up to `end`, and then for processes that have exited to be
+    /// replaced. The wait for a disconnected agent ends after the time that a heal is retried, plus `CONFIRMATION_TIME`.
     pub(in crate::target::cluster) async fn confirm_exits(&self, end: Instant) {
         let confirmations = self.nodes.values().map(|node| node.remote.confirm_exits(end));
         let _ = timeout(self.patience().saturating_add(CONFIRMATION_TIME), join_all(confirmations)).await;
@@ -351,15 +353,16 @@ impl Agents {
         self.nodes[node].record.lock().is_upgrade_due = is_due;
     }
 
-    /// Forgets a node that has left the cluster for good.
+    /// Clears the record of a node that has left the cluster for good, and marks it as retired.
     pub(in crate::target::cluster) fn forget(&self, node: &str) {
         let node = &self.nodes[node];
         *node.record.lock() = Record::default();
         node.remote.retire();
     }
 
-    /// Tries once to stop a node that growler started. `command` is the journal's stop command, which must match this
-    /// run's, or the journal may mean another node.
+    /// Tries once to stop a node that growler started, and fails if its endpoint still responds. `command` is the stop command
+    /// that was recorded at that start. It must match this run's, or it may mean another node. If `pid` never found the process,
+    /// this only checks that the endpoint refuses connections.
     pub(in crate::target::cluster) async fn stop_started(
         &self,
         name: &str,

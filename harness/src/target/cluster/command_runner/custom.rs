@@ -25,8 +25,8 @@ const END_CHANGED: &str = "this run has another `end`, but growler runs the jour
 const FAULT_REMAINS: &str = "`end` succeeded, but `still-active` does too";
 
 impl CommandRunner {
-    /// Sets the variable `duration` for a custom fault that is about to begin, long enough for an overlapping one of
-    /// the same name.
+    /// Sets the template variable `duration` for a custom fault that is about to begin and to last for `length`. Its value is in
+    /// whole seconds: `length`, or what remains of an overlapping fault of the same name if that is more, plus up to 2 s.
     pub(in crate::target::cluster) fn set_duration(&self, name: &str, length: Duration) {
         let now = Instant::now();
         let mut durations = self.durations.lock();
@@ -37,14 +37,15 @@ impl CommandRunner {
         durations.insert(name.to_owned(), (length.as_secs() + 2, now + length));
     }
 
-    /// The variables of a custom fault's commands.
+    /// A copy of `variables` with the `duration` of the custom fault `name` added, which is 1 s if none has been set.
     fn custom_variables(&self, name: &str, variables: &Variables) -> Variables {
         let seconds = self.durations.lock().get(name).map_or(1, |(seconds, _)| *seconds);
         variables.with_duration(seconds)
     }
 
-    /// Whether `proof` already succeeds before the fault begins, in which case it can verify neither the fault nor its
-    /// heal. Testing that delays `begin`, so it is skipped if the fault has `still-active`.
+    /// Whether `proof` already succeeds before the fault begins, in which case it can verify neither the fault nor its heal; that
+    /// is also recorded for a note. Testing it delays `begin`, so the result is false without a test if the fault has
+    /// `still-active` or `proof` is a log probe. A probe that times out counts as false.
     pub(in crate::target::cluster) async fn proof_holds_before(
         &self,
         name: &str,
@@ -85,7 +86,8 @@ impl CommandRunner {
         }))
     }
 
-    /// The timeout of `proof` before `begin`: half the fault's time, which a probe that waits for the effect must not use up.
+    /// The timeout of `proof` before `begin`: half the fault's remaining time, so that a probe that waits for the effect cannot
+    /// use it all up, but at least `PRIOR_PROBE_MIN`. For a fault without a planned end it is the file's `deadline`.
     fn prior_probe_limit(&self, name: &str) -> Duration {
         let remaining =
             self.durations.lock().get(name).map(|(_, end)| end.saturating_duration_since(Instant::now()));
@@ -149,7 +151,8 @@ impl CommandRunner {
         self.close(entry)
     }
 
-    /// Runs the journal's `end`, and verifies it as far as possible.
+    /// Runs `end`, the heal command of the journal's `entry`, and checks that `still-active` or `proof` then fails, if the fault
+    /// can be verified that way. For a fault whose `end` does nothing, such as a reboot, it waits for the fault to pass.
     async fn run_end(&self, entry: &str, name: &str, variables: &Variables, end: &str) -> Result<(), String> {
         let fault = &self.file.faults[name];
         self.execute("end", end).await.map_err(|failure| failure.reason)?;
@@ -165,7 +168,8 @@ impl CommandRunner {
         Ok(())
     }
 
-    /// Succeeds if the probe runs and its result is "no". If it is "yes", the error is `otherwise`.
+    /// Runs `probe`, whose key in the cluster file is `key`, and succeeds if it ran and was false. If it is true, the error is
+    /// `otherwise`. It also fails if the probe could not be run.
     async fn refute(
         &self,
         key: &str,
@@ -180,7 +184,7 @@ impl CommandRunner {
         }
     }
 
-    /// Waits for a custom fault that has no real `end`, such as a reboot, to pass, so that its time does not count as recovery.
+    /// Waits for a custom fault whose `end` does nothing, such as a reboot, to pass, so that its time does not count as recovery.
     /// Returns once `proof` fails or `may_be_under_way` is false, or without an error after the cluster file's `deadline`.
     async fn await_event(&self, name: &str, variables: &Variables) {
         let began = Instant::now();
@@ -192,8 +196,8 @@ impl CommandRunner {
         }
     }
 
-    /// Whether a custom fault without a real `end` may still be active: its `begin` uses `duration`, or an external node that it
-    /// may have hit is unavailable.
+    /// Whether a custom fault whose `end` does nothing may still be active: its `begin` uses the variable `duration`, or a node
+    /// that it may have hit, and that is not a child process of growler, is unavailable.
     async fn may_be_under_way(&self, name: &str, node: &str) -> bool {
         if self.file.faults[name].expires() {
             return true;

@@ -71,7 +71,8 @@ impl CommandRunner {
         Subject::Removed
     }
 
-    /// Heals the faults that earlier runs left in the journal.
+    /// Heals the faults that earlier runs left in the journal, with a warning for each, and reports which were healed. Their
+    /// nodes count as having run before this run, so growler does not stop them at the end.
     pub(in crate::target::cluster) async fn heal_inherited(&self) -> HealReport {
         for OpenFault { name, command } in self.open_faults() {
             tracing::warn!("an earlier run left `{name}` unhealed: healing with `{command}`");
@@ -139,7 +140,8 @@ impl CommandRunner {
         self.close(entry)
     }
 
-    /// Starts a node: for the first time, or after a fault.
+    /// Starts an external node, for the first time or as the heal of a fault. For a heal, it first updates the journal's start
+    /// command. A node that already runs is left alone.
     pub(in crate::target::cluster) async fn start(&self, variables: &Variables) -> Result<(), String> {
         let node = variables.own.node.as_str();
         if !self.record(node).is_member {
@@ -284,7 +286,8 @@ impl CommandRunner {
         verified
     }
 
-    /// Whether the node runs. A probe that never saw it dead may be seeing only a proxy, so the endpoint must then respond too.
+    /// Whether the node is observed to run. Unless a fault was verified to have killed it, the probe may be seeing only a proxy,
+    /// so the node must then respond too.
     async fn is_surely_running(&self, node: &str) -> bool {
         let was_seen_dead = self.state(node) == ProcessState::Dead;
         self.observe(node).await.shows(ProcessState::Running)
@@ -295,7 +298,8 @@ impl CommandRunner {
         self.file.faults.keys().any(|name| self.journal.command(&self.custom_entry(name, node)).is_some())
     }
 
-    /// The nodes that went down after their restart, although no active fault explains it. Each comes with the time, if known.
+    /// The restarted nodes that are down although no active fault explains it, and those whose `start` succeeded without bringing
+    /// them up. The latter come with the time of that, and are returned once.
     pub(in crate::target::cluster) async fn crashed_after_restart(&self) -> Vec<(NodeName, Option<Instant>)> {
         let mut crashed = Vec::new();
         for node in self.node_variables.keys() {

@@ -75,7 +75,8 @@ impl CommandRunner {
         self.journal.breaks(entry, undo).map_err(|e| not_journaled(&e))
     }
 
-    /// Counts the node as unavailable, unless that would exceed `max-unavailable`. Nodes that are down by themselves count too.
+    /// Counts the node as unavailable, or fails if that would exceed `max-unavailable`. It probes the other nodes, since those
+    /// that are down by themselves count too. Does nothing if the limit allows all nodes to be down.
     pub(in crate::target::cluster) async fn reserve_outage(&self, node: &str) -> Result<(), String> {
         let most = self.file.max_unavailable;
         if most >= self.node_variables.len() || self.record(node).is_away {
@@ -102,7 +103,8 @@ impl CommandRunner {
         Ok(())
     }
 
-    /// Whether a member is unavailable although no fault has taken it out. A node without any probe counts as available.
+    /// Probes whether the node is unavailable although no fault has taken it out. False for a node that has not joined the
+    /// cluster yet or has left it, and for one without any probe.
     pub(super) async fn is_missing(&self, node: &str) -> bool {
         let settings = &self.file.nodes[node];
         let is_expected = {
@@ -126,12 +128,13 @@ impl CommandRunner {
         }
     }
 
-    /// Records that an agent is starting the node. It counts as unavailable until it is `ready`.
+    /// Records that the node's agent (a growler process on its host) is starting it. It counts as unavailable until its `ready`
+    /// probe succeeds.
     pub(in crate::target::cluster) fn note_starting(&self, node: &str) {
         self.record(node).is_starting = true;
     }
 
-    /// Records whether the node's agent reports it as down.
+    /// Records whether the node's agent (a growler process on its host) reports it as down.
     pub(in crate::target::cluster) fn note_down(&self, node: &str, is_down: bool) {
         self.record(node).is_down = Some(is_down);
     }

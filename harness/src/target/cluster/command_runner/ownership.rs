@@ -19,7 +19,8 @@ use crate::target::cluster::node_state::Observation;
 use crate::target::cluster::transport::Contact;
 
 impl CommandRunner {
-    /// Observes a node before growler has touched it. It retries, so that one failed command does not decide who owns the node.
+    /// Observes a node's state before growler has touched it. Unless the node is available or `status` succeeds, it tries up to
+    /// three times, so that one failed command does not decide who owns the node.
     async fn observe_untouched(&self, node: &str) -> Observation {
         for _ in 1..FIRST_OBSERVATIONS {
             let seen = self.observe_once(node).await;
@@ -31,7 +32,8 @@ impl CommandRunner {
         self.observe_once(node).await
     }
 
-    /// Runs `set-up`, after noting which external nodes are already there.
+    /// Runs `set-up`, if the file has one, after noting whether the cluster and each external node are already there. If all were
+    /// down and the file has `tear-down`, the nodes that run afterwards are recorded as started by growler.
     pub(in crate::target::cluster) async fn set_up(&self) -> Result<(), String> {
         let Some((command, variables)) = self.file.set_up.as_ref().zip(self.node_variables.values().next())
         else {
@@ -74,7 +76,8 @@ impl CommandRunner {
         }
     }
 
-    /// Leaves the nodes that `set-up` started to `tear-down`, which may fail if they are already stopped.
+    /// Removes the journal's stop commands for the nodes that `set-up` started, so that only `tear-down` stops them. It might
+    /// fail if they were already stopped.
     pub(in crate::target::cluster) fn leave_to_tear_down(&self) {
         for node in self.node_variables.keys().filter(|node| self.record(node).origin == Origin::SetUp) {
             self.journal.forget_start(node);
@@ -103,8 +106,8 @@ impl CommandRunner {
         Ok(())
     }
 
-    /// Starts a node that has no probe, unless its clients' endpoint already responds. It then waits up to `deadline` for a
-    /// response, and succeeds even without one.
+    /// Runs `command` to start a node that has no probe, unless its clients' endpoint already responds. It then waits up to the
+    /// file's `deadline` for a response, and succeeds even without one.
     async fn start_unobserved(
         &self,
         node: &str,
@@ -152,7 +155,7 @@ impl CommandRunner {
         notes.iter().map(|note| self.redact(note)).collect()
     }
 
-    /// Records that a node was told to leave the cluster, and may exit by itself.
+    /// Records that a node has been asked to leave the cluster, and may exit by itself.
     pub(in crate::target::cluster) fn expect_exit(&self, node: &str) {
         let mut record = self.record(node);
         record.is_leaving = true;
@@ -179,7 +182,8 @@ impl CommandRunner {
         }
     }
 
-    /// Leaves the nodes that an earlier run started to the user, who may rely on them by now.
+    /// Removes the journal's stop commands for the nodes that an earlier run started, and prints each as a warning. The nodes
+    /// keep running, since the user may rely on them by now.
     pub(in crate::target::cluster) fn disown_inherited(&self) {
         for (node, stop) in self.journal.started() {
             tracing::warn!(
@@ -190,7 +194,8 @@ impl CommandRunner {
         }
     }
 
-    /// Tries once to stop a node for good, with the journal's command.
+    /// Tries once to stop a node for good with `command`, the journal's stop command, and verifies that it is down. It first
+    /// waits until an indeterminate `start` can no longer take effect. On success it removes the node's faults from the journal.
     pub(in crate::target::cluster) async fn stop_started(
         &self,
         node: &str,

@@ -23,8 +23,8 @@ impl CommandRunner {
         *self.existence.lock() = Existence::Present(format!("{node} existed before set-up"));
     }
 
-    /// Decides whether the cluster already exists, from `exists` and the `observations` of its external nodes. Call it
-    /// before `set-up`.
+    /// Decides and records whether the cluster already exists, from `exists` and the `observations` of its external nodes. Call
+    /// it before `set-up`.
     pub(super) async fn note_existence(&self, observations: &[(&NodeName, Observation)]) {
         for (node, seen) in observations {
             let is_in_doubt = matches!(seen, Observation::StatusFailedAlone(_));
@@ -47,8 +47,9 @@ impl CommandRunner {
         *self.existence.lock() = existence;
     }
 
-    /// Decides from the observations alone, in a file without `exists`. Data can outlive its nodes, so it warns that
-    /// `tear-down` will run.
+    /// Decides whether the cluster exists, for a file without `exists`. It counts as present unless every node is surely absent,
+    /// and also if `tear-down` removes Compose volumes. Otherwise it warns that `tear-down` will run, since data can outlive its
+    /// nodes.
     fn infer_existence(&self, observations: &[(&NodeName, Observation)]) -> Existence {
         if let Some((node, _)) = observations.iter().find(|(_, seen)| !seen.is_absent()) {
             return Existence::Present(format!("{node} may have existed before set-up ({SET_EXISTS})"));

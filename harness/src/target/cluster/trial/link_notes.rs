@@ -11,8 +11,8 @@ use growler_nemesis::internal::{LinkDoubts, NodePair};
 use crate::target::cluster::OwnCluster;
 
 impl OwnCluster {
-    /// Notes on the cuts of an executed plan that may have leaked. Only a cluster file's nodes can have routes unknown
-    /// to growler.
+    /// Notes on the cuts of an executed plan that leaked, or that stopped no traffic and so may have. Only a cluster file's nodes
+    /// can have routes unknown to growler.
     pub(crate) fn link_notes(plan: &Plan) -> Vec<Note> {
         sentences(plan).into_iter().map(|text| Note::new(NoteKind::NotReached, text)).collect()
     }

@@ -32,7 +32,8 @@ impl OwnCluster {
         notes
     }
 
-    /// Waits up to `deadline` for the nodes' managers to replace the processes that died in the trials, and reports the rest.
+    /// Waits up to the cluster file's `deadline` for the nodes' managers to replace the processes that died in the trials.
+    /// Reports those that were not replaced, and those that vanished from a node's `cgroup`. Empty for nodes without agents.
     pub(crate) async fn await_processes(&self) -> ProcessHealth {
         let mut health = ProcessHealth::default();
         let Some(agents) = self.nodes.agents.get() else { return health };

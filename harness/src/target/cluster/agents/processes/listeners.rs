@@ -27,8 +27,8 @@ impl Agents {
         self.file.own_endpoint(&node.config.spec.name).map(|_| node.endpoint.as_str())
     }
 
-    /// Whether the node's own endpoint responds to HTTP. A forwarded port or a gateway may outlive the node, so an
-    /// accepted connection does not count, and neither do the statuses 502 to 504.
+    /// Whether the node's own endpoint responds to HTTP. A forwarded port or a gateway may outlive the node, so an accepted
+    /// connection does not count, and neither do the statuses 502 to 504. False for a node without an endpoint of its own.
     pub(in crate::target::cluster::agents) fn responds(
         &self,
         node: &AgentNode,
@@ -74,7 +74,9 @@ impl Agents {
         }
     }
 
-    /// Whether the node's process runs, and listens where it should.
+    /// Checks through its agent that the node's process runs and listens: on `listen-port` if set, or else, if it has no endpoint
+    /// of its own, on the ports that it needs of those it had before the first fault. The error is `Unknown` if the agent cannot
+    /// list the sockets.
     pub(in crate::target::cluster) async fn check_health(&self, name: &str) -> Result<(), Unhealthy> {
         let node = &self.nodes[name];
         let sockets = node.remote.sockets().await;
@@ -97,7 +99,8 @@ impl Agents {
             .map_or(Ok(()), |port| Err(Unhealthy::Failed(format!("its process does not listen on {port}"))))
     }
 
-    /// The unhealthy nodes, other than `target`, that have no endpoint of their own, so that only their agents can show it.
+    /// The nodes other than `target` that have no endpoint of their own, and that their agents do not confirm to be running and
+    /// listening.
     pub(super) async fn unhealthy_without_endpoint(&self, target: &str) -> Vec<&NodeName> {
         let others =
             self.nodes.keys().filter(|name| *name != target && self.file.own_endpoint(name).is_none());

@@ -20,7 +20,8 @@ use crate::target::cluster::command_runner::{CommandRunner, InFlight, render};
 use crate::target::cluster::transport::FailureKind;
 
 impl CommandRunner {
-    /// The file of a pending start's mark. `entry` distinguishes a node's rollback from its restart.
+    /// The path of the file beside the journal that stores a pending start's mark. `entry` is the node's name for a restart, and
+    /// the journal entry for a rollback. `None` if the journal has no file.
     fn mark_path(&self, entry: &str) -> Option<PathBuf> {
         let journal = &self.journal.path;
         journal
@@ -59,13 +60,15 @@ impl CommandRunner {
         sent
     }
 
-    /// A node's `kill` and `start` as one command, for the journal.
+    /// The command that the journal stores for rolling back the node's upgrade: its `kill` followed by its `start`.
     pub(super) fn rollback_command(&self, node: &str) -> Result<String, String> {
         let commands = self.commands(node)?;
         render("upgrade", &self.node_variables[node], &format!("({}); {}", commands.kill, commands.start))
     }
 
-    /// Runs a rollback. It begins with a kill, which must not hit the node that an earlier attempt is bringing back.
+    /// Runs `command`, the rollback of `node` in the journal's `entry`. It begins with a kill, which must not hit a node that an
+    /// earlier attempt is bringing back. So if there is a pending start, it waits for that first, and runs nothing if the node
+    /// comes up.
     pub(super) async fn send_rollback(
         &self,
         entry: &str,
@@ -107,8 +110,8 @@ impl CommandRunner {
         }
     }
 
-    /// Waits another `deadline` for the pending start. Returns true if the node runs, and false if it may be started
-    /// again. Fails while a process of that start lives.
+    /// Waits another `deadline` for the pending start. Returns true if the node runs, and false if it may be started again. Fails
+    /// while a process of that start lives. `command` is only for messages.
     pub(super) async fn await_pending_start(
         &self,
         entry: &str,
