@@ -125,9 +125,9 @@ fn counters(report: &mut Report<'_, '_>) {
     }
     // For each counter, the positions of its operations, and its wrong sums with positions relative to that list.
     let (_, mut counters) = objects::<(Vec<usize>, Vec<WrongSum>)>(operations);
-    for (place, (operation, &object)) in operations.iter().zip(&of).enumerate() {
-        let (places, wrong) = &mut counters[object];
-        places.push(place);
+    for (position, (operation, &object)) in operations.iter().zip(&of).enumerate() {
+        let (positions, wrong) = &mut counters[object];
+        positions.push(position);
         let value = match (operation.f(), operation.outcome()) {
             ("read" | REPLICA_READ, Outcome::Ok) => operation.result(),
             ("add", Outcome::Ok | Outcome::Fail) => operation.observed(),
@@ -138,15 +138,15 @@ fn counters(report: &mut Report<'_, '_>) {
         let (added, end) = (&sums[object], answered(operation));
         if !added.explain(&Sums::default(), end, sum) {
             wrong.push(WrongSum {
-                place: places.len() - 1,
+                place: positions.len() - 1,
                 sum,
                 expected: added.bounds(end),
                 rule: Rule::Origin,
             });
         }
     }
-    for (places, wrong) in counters.iter().filter(|(_, wrong)| !wrong.is_empty()) {
-        let own: Vec<Operation<'_>> = places.iter().map(|&place| operations[place]).collect();
+    for (positions, wrong) in counters.iter().filter(|(_, wrong)| !wrong.is_empty()) {
+        let own: Vec<Operation<'_>> = positions.iter().map(|&position| operations[position]).collect();
         let mut namer = Namer::new(&own);
         for &wrong in wrong {
             let (read, (min, max)) = (Op::from(&own[wrong.place]), wrong.expected);
@@ -154,8 +154,8 @@ fn counters(report: &mut Report<'_, '_>) {
             let cause =
                 namer.cause(wrong, |cause| ObjectFacts::ImpossibleSum { read, observed, min, max, cause });
             report.add(Cause {
-                culprit: places[cause.culprit],
-                responses: vec![places[wrong.place]],
+                culprit: positions[cause.culprit],
+                responses: vec![positions[wrong.place]],
                 ..cause
             });
         }
@@ -171,7 +171,7 @@ fn texts(report: &mut Report<'_, '_>) {
             texts[object].0.add(is_put, piece, Moment::of(operation.call), failed);
         }
     }
-    for (place, (operation, &object)) in operations.iter().zip(&of).enumerate() {
+    for (position, (operation, &object)) in operations.iter().zip(&of).enumerate() {
         let is_read = matches!(operation.f(), "get" | REPLICA_READ) && operation.outcome() == Outcome::Ok;
         let Some(text) = operation.result().filter(|_| is_read).and_then(|value| value.as_str()) else {
             continue;
@@ -185,15 +185,15 @@ fn texts(report: &mut Report<'_, '_>) {
             texts.split(text, end, By::Attempt).or_else(|| texts.split(text, end, By::Ever))
         else {
             // Appends to a phantom string belong to the same cause.
-            let first = unwritten.filter(|(first, _)| text.starts_with(first)).unwrap_or((text, place));
+            let first = unwritten.filter(|(first, _)| text.starts_with(first)).unwrap_or((text, position));
             *unwritten = Some(first);
-            report.unwritten_string(place, first.1);
+            report.unwritten_string(position, first.1);
             continue;
         };
         let writes = pieces.into_iter().map(|moment| invoked_at(operations, moment));
         let is_wrong = |&write: &usize| {
             operations[write].outcome() == Outcome::Fail || Moment::of(operations[write].call) > end
         };
-        report.string_of(place, writes.filter(is_wrong).collect());
+        report.string_of(position, writes.filter(is_wrong).collect());
     }
 }

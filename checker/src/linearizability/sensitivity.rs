@@ -85,8 +85,8 @@ pub(crate) fn measure(
     }
 
     let mut kinds = FaultKind::all().map(|kind| {
-        let places = subjects.iter().map(|subject| subject.places[kind.number()].len() as u64).sum();
-        sampling::Sampled { name: kind.name(), places, picked: Vec::new() }
+        let candidates = subjects.iter().map(|subject| subject.places[kind.number()].len() as u64).sum();
+        sampling::Sampled { name: kind.name(), places: candidates, picked: Vec::new() }
     });
     let mut picks = affordable(&subjects, plan);
     picks.index_sort_by_key(|pick| subjects[pick.subject].linearization.moments[pick.place.index()]);
@@ -118,12 +118,17 @@ fn picks(subjects: &[Subject<'_, '_>], count: u64, seed: u64) -> Vec<SelectedFau
         let mut numbers = rng.one_of_each_stratum(total, count).peekable();
         let mut passed = 0;
         for (at, subject) in subjects.iter().enumerate() {
-            let places = &subject.places[kind.number()];
-            for (number, &place) in (passed..).zip(places) {
+            let positions = &subject.places[kind.number()];
+            for (number, &position) in (passed..).zip(positions) {
                 let is_wanted = numbers.next_if_eq(&number).is_some();
-                picks.extend(is_wanted.then_some(SelectedFault { subject: at, kind, place, number }));
+                picks.extend(is_wanted.then_some(SelectedFault {
+                    subject: at,
+                    kind,
+                    place: position,
+                    number,
+                }));
             }
-            passed += places.len() as u64;
+            passed += positions.len() as u64;
         }
     }
     picks
@@ -135,31 +140,31 @@ impl<'o, 'h> Subject<'o, 'h> {
         let whole = Problem::whole(object);
         let linearization = Linearization::new(&object.entries, whole.solve(engine, limits).order?);
         let writes = mutations::writes(&object.entries);
-        let places =
+        let positions =
             FaultKind::all().map(|kind| mutations::places(&object.entries, &writes, &linearization, kind));
-        Some(Self { object, whole, engine, linearization, places })
+        Some(Self { object, whole, engine, linearization, places: positions })
     }
 
     fn skip_write_only_periods(&mut self, history: &History<'_>) {
         let operation_at =
-            |place: &Position| self.object.operation(self.linearization.order[place.index()].index());
-        for places in &mut self.places {
-            places.retain(|place| !history.is_in_write_only_period(operation_at(place)));
+            |position: &Position| self.object.operation(self.linearization.order[position.index()].index());
+        for positions in &mut self.places {
+            positions.retain(|position| !history.is_in_write_only_period(operation_at(position)));
         }
     }
 
     /// Removes the `stale-read` positions of operations that were called while the item was expired. A server may show an
     /// expired item for any length of time, so a read that misses an expiry is not stale.
     fn skip_reads_of_expired_items(&mut self) {
-        let Self { object, linearization, places, .. } = self;
-        let entry_at = |place: Position| linearization.order[place.index()].index();
-        let follows_expiry = |place: &Position| {
-            let last_write = linearization.last_write_before(object.entries[entry_at(*place)].call);
+        let Self { object, linearization, places: positions, .. } = self;
+        let entry_at = |position: Position| linearization.order[position.index()].index();
+        let follows_expiry = |position: &Position| {
+            let last_write = linearization.last_write_before(object.entries[entry_at(*position)].call);
             last_write.is_some_and(|write| object.operation(entry_at(write)).via() == Some(EXPIRY))
         };
 
         for kind in FaultKind::all().into_iter().filter(|kind| kind.fault == Fault::StaleRead) {
-            places[kind.number()].retain(|place| !follows_expiry(place));
+            positions[kind.number()].retain(|position| !follows_expiry(position));
         }
     }
 

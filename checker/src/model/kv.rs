@@ -111,8 +111,8 @@ impl Vocabulary for Kv {
             KvOp::Put(_) | KvOp::Append(_) => false,
         });
         let (job, get) = odd.min_by_key(|(_, job)| job.ret)?;
-        let late = |(place, job): (usize, &Job<KvOp>)| {
-            (!matches!(job.op, KvOp::Get(_)) && job.call > get.ret).then_some(place)
+        let late = |(index, job): (usize, &Job<KvOp>)| {
+            (!matches!(job.op, KvOp::Get(_)) && job.call > get.ret).then_some(index)
         };
         let others = jobs.iter().enumerate().filter_map(late).collect();
         Some(Unexplained { job, others, fault: None })

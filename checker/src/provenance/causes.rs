@@ -105,15 +105,15 @@ pub(crate) struct Causes<'h> {
 impl<'h> Causes<'h> {
     pub(crate) fn add(&mut self, cause: Cause<'h>) {
         match self.places.entry((cause.name, cause.culprit)) {
-            Entry::Occupied(place) => {
-                let known = &mut self.all[*place.get()];
+            Entry::Occupied(entry) => {
+                let known = &mut self.all[*entry.get()];
                 known.responses.extend(cause.responses);
                 known.exclusions.extend(cause.exclusions);
                 known.absence = Absence::merged(known.absence, cause.absence);
                 known.hides_rest |= cause.hides_rest;
             }
-            Entry::Vacant(place) => {
-                place.insert(self.all.len());
+            Entry::Vacant(entry) => {
+                entry.insert(self.all.len());
                 self.all.push(cause);
             }
         }
@@ -124,7 +124,7 @@ impl<'h> Causes<'h> {
     pub(crate) fn into_vec(mut self) -> Vec<Cause<'h>> {
         for cause in &mut self.all {
             let first = cause.responses[0];
-            cause.responses.sort_unstable_by_key(|&place| (place != first, place));
+            cause.responses.sort_unstable_by_key(|&position| (position != first, position));
             cause.responses.dedup();
         }
         self.all
@@ -145,8 +145,8 @@ pub(crate) fn scan<'h>(kind: ObjectKind, operations: &[Operation<'h>]) -> Vec<Ca
     }
 }
 
-fn cite(operations: &[Operation<'_>], place: usize) -> Op {
-    Op::from(&operations[place])
+fn cite(operations: &[Operation<'_>], position: usize) -> Op {
+    Op::from(&operations[position])
 }
 
 pub(crate) fn call(operation: &Operation<'_>) -> Moment {

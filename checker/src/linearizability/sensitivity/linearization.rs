@@ -1,7 +1,7 @@
 //! A linearization of a valid history, with a linearization point (a *moment*) for each operation.
 //!
 //! Faults are injected along it, to measure how many the linearizability check of a register detects. An *entry* is an
-//! operation that constrains the order. A *position* (`place`) is an index into the order.
+//! operation that constrains the order. A *position* is an index into the order.
 //!
 //! Each operation is placed midway between the latest call so far and the earliest return from there on. Both bounds grow
 //! along the order, so the midpoints do too. For example, operations in `[2, 10]` and `[4, 8]`, in that order, get the
@@ -55,7 +55,7 @@ impl Linearization {
         let mut moments = Vec::with_capacity(order.len());
         let mut versions = vec![Version { value: ABSENT, since: Moment::START, turn: Position::default() }];
         let (mut state, mut latest_call) = (ABSENT, Moment::START);
-        for (place, (&at, latest)) in order.iter().zip(latest).enumerate() {
+        for (position, (&at, latest)) in order.iter().zip(latest).enumerate() {
             let entry = &entries[at.index()];
             latest_call = entry.call.max(latest_call);
             let moment = Moment::from(u32::from(latest_call) + latest.since(latest_call) / 2);
@@ -64,7 +64,7 @@ impl Linearization {
             let after = entry.action.wrote().unwrap_or(state);
             if after != state {
                 state = after;
-                versions.push(Version { value: state, since: moment, turn: Position::new(place) });
+                versions.push(Version { value: state, since: moment, turn: Position::new(position) });
             }
         }
         before.push(state);
@@ -85,13 +85,13 @@ impl Linearization {
     }
 
     /// The value that the last change before this position overwrote. `None` if the value has not changed by then.
-    pub(super) fn before_last_write(&self, place: usize) -> Option<Symbol> {
-        let written = self.versions[1..].partition_point(|version| version.turn.index() < place);
+    pub(super) fn before_last_write(&self, position: usize) -> Option<Symbol> {
+        let written = self.versions[1..].partition_point(|version| version.turn.index() < position);
         written.checked_sub(1).map(|version| self.versions[version].value)
     }
 
     /// Whether the operation at this position changed the value.
-    pub(super) fn changed(&self, place: usize) -> bool {
-        self.before[place] != self.before[place + 1]
+    pub(super) fn changed(&self, position: usize) -> bool {
+        self.before[position] != self.before[position + 1]
     }
 }

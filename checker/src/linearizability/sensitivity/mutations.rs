@@ -1,7 +1,7 @@
 //! Injects single faults into a register's history: where they can occur, and how they change the responses.
 //!
 //! This serves to measure how many faults the linearizability check detects. An *entry* is an operation that constrains the
-//! order. A *position* (`place`) is an index into the linearization of the recorded history.
+//! order. A *position* is an index into the linearization of the recorded history.
 //!
 //! After the fault, a correct store responds from the resulting state. Conditions are evaluated again: one that now holds is
 //! applied, and one that now fails is rejected, with an old image if this server returns one. The replay stops when the
@@ -155,14 +155,14 @@ pub(super) fn places(
     kind: FaultKind,
 ) -> Vec<Position> {
     let suits = |turn: &Position| {
-        let place = turn.index();
-        let entry = &entries[linearization.order[place].index()];
-        let changed = linearization.changed(place);
+        let position = turn.index();
+        let entry = &entries[linearization.order[position].index()];
+        let changed = linearization.changed(position);
         let suits = match (kind.fault, entry.action) {
             _ if entry.ret.is_none() => false,
             (Fault::StaleRead, _) => stale(entry, linearization, 1).is_some(),
             (Fault::LostWrite, action) => changed && action.wrote() != Some(ABSENT),
-            (Fault::LostUpdate, _) => on_older(entry, linearization, place).is_some(),
+            (Fault::LostUpdate, _) => on_older(entry, linearization, position).is_some(),
             (Fault::DeleteUndone, action) => changed && action.wrote() == Some(ABSENT),
         };
         suits && is_amid(writes, entry) == kind.amid
@@ -170,16 +170,16 @@ pub(super) fn places(
     (0..linearization.order.len()).map(Position::new).filter(suits).collect()
 }
 
-/// Injects `fault` at `place`, a position in the linearization that [`places`] returned. Returns how the responses change.
+/// Injects `fault` at `position`, which must be one that [`places`] returned for it. Returns how the responses change.
 pub(super) fn inject(
     object: &Object<'_>,
     linearization: &Linearization,
     images: &Images<'_>,
     fault: Fault,
-    place: usize,
+    position: usize,
     rng: &mut Rng,
 ) -> Mutation {
-    let at = linearization.order[place];
+    let at = linearization.order[position];
     let entry = &object.entries[at.index()];
     let store = Store { object, linearization, images };
     let mut mutation = Mutation::default();
@@ -189,16 +189,16 @@ pub(super) fn inject(
             let behind = if rng.below(4) > 0 { 1 } else { 2 + rng.place(3) };
             let answer = stale(entry, linearization, behind).or_else(|| stale(entry, linearization, 1));
             mutation.changes.extend(answer.map(|answer| (at, answer)));
-            mutation.until = Some(place);
+            mutation.until = Some(position);
             mutation.looked = true;
         }
-        Fault::LostWrite => store.run(place + 1, linearization.before[place], &mut mutation),
+        Fault::LostWrite => store.run(position + 1, linearization.before[position], &mut mutation),
         Fault::LostUpdate => {
-            if let Some(older) = on_older(entry, linearization, place) {
+            if let Some(older) = on_older(entry, linearization, position) {
                 let (answer, after) = store.answer(entry, older);
                 mutation.changes.push((at, answer));
                 mutation.looked = true;
-                store.run(place + 1, after, &mut mutation);
+                store.run(position + 1, after, &mut mutation);
             }
         }
         Fault::DeleteUndone => {
@@ -207,9 +207,9 @@ pub(super) fn inject(
                     || object.entries[linearization.order[next].index()].action.wrote().is_some()
             };
             let next_write =
-                (place + 1..=linearization.order.len()).find(writes).unwrap_or(linearization.order.len());
-            let back = place + 1 + rng.place(next_write - place);
-            store.run(back, linearization.before[place], &mut mutation);
+                (position + 1..=linearization.order.len()).find(writes).unwrap_or(linearization.order.len());
+            let back = position + 1 + rng.place(next_write - position);
+            store.run(back, linearization.before[position], &mut mutation);
         }
     }
     mutation
@@ -232,8 +232,8 @@ fn stale(entry: &Entry, linearization: &Linearization, behind: usize) -> Option<
 
 /// The value before the preceding write, if evaluating the operation against it gives a visible lost update: a
 /// different old image, or a rejected condition that now holds.
-fn on_older(entry: &Entry, linearization: &Linearization, place: usize) -> Option<Symbol> {
-    let older = linearization.before_last_write(place)?;
+fn on_older(entry: &Entry, linearization: &Linearization, position: usize) -> Option<Symbol> {
+    let older = linearization.before_last_write(position)?;
     match entry.action {
         Action::Write { replaced: Some(replaced), .. } => (replaced != older).then_some(older),
         Action::Refused { old, .. } => (old == older).then_some(older),
@@ -253,12 +253,12 @@ impl Store<'_, '_> {
     /// that change, the indeterminate writes that no longer apply, and where the states converge.
     fn run(&self, from: usize, mut state: Symbol, mutation: &mut Mutation) {
         let Linearization { order, before, .. } = self.linearization;
-        for place in from..order.len() {
-            if state == before[place] {
-                mutation.until = Some(place - 1);
+        for position in from..order.len() {
+            if state == before[position] {
+                mutation.until = Some(position - 1);
                 return;
             }
-            let at = order[place];
+            let at = order[position];
             let entry = &self.object.entries[at.index()];
             let (answer, after) = self.answer(entry, state);
             state = after;

@@ -54,7 +54,10 @@ pub(super) fn of(subject: &Subject<'_, '_>, mutation: &Mutation) -> Outcome {
 
 /// The reason why a fault that changes no response goes undetected (rule 1 in the header).
 fn unseen(subject: &Subject<'_, '_>, mutation: &Mutation) -> &'static Reason {
-    match mutation.until.map(|place| &subject.object.entries[subject.linearization.order[place].index()]) {
+    match mutation
+        .until
+        .map(|position| &subject.object.entries[subject.linearization.order[position].index()])
+    {
         None if mutation.looked => &INDISTINGUISHABLE,
         None => &NO_LATER_READ,
         Some(Entry { ret: None, .. }) => &INDETERMINATE,

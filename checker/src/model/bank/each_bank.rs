@@ -110,8 +110,8 @@ impl EachBank {
 
         let mut part = Vec::with_capacity(operations.len());
         for operation in operations.iter().filter(|operation| operation.f() != OPEN_ACCOUNT) {
-            let place = early_reads.binary_search_by_key(&operation.call, |early| early.read.call);
-            match place.map(|place| &early_reads[place]) {
+            let found = early_reads.binary_search_by_key(&operation.call, |early| early.read.call);
+            match found.map(|index| &early_reads[index]) {
                 // `judge` has already reported this read as stale, so it is dropped.
                 Ok(early) if self.rule == Rule::Transfers && subject.required_opening(early).is_some() => {}
                 Ok(early) => part.push(Operation { completion: Some(&early.completion), ..*operation }),

@@ -95,10 +95,10 @@ fn check_bounds(object: &Object<'_, CounterOp>, findings: &mut Findings) -> usiz
     let (floor, ceiling) = (Floor::new(&jobs, 1), Floor::new(&jobs, -1));
     let observations = observations(&jobs);
     let wrong = observations.iter().filter_map(|seen| {
-        let (place, sum, expected) =
+        let (position, sum, expected) =
             (object.entries[seen.job].op, seen.value, (floor.of(seen), ceiling.of(seen)));
         (sum < expected.0 || sum > expected.1).then_some(WrongSum {
-            place,
+            place: position,
             sum,
             expected,
             rule: Rule::Bounds,

@@ -138,7 +138,7 @@ impl Window {
 /// many sums. The first job becomes it, and the others get empty intervals. `entered` bounds the counter at the start of the
 /// gap, and `left` at its end.
 fn merge(gap: &[usize], jobs: &mut [Job<CounterOp>], entered: Bounds, left: Bounds) {
-    let Some((&place, others)) = gap.split_first() else { return };
+    let Some((&merged, others)) = gap.split_first() else { return };
     let mut certain = 0;
     let mut kinds: BTreeMap<i128, usize> = BTreeMap::new();
     for &at in gap {
@@ -155,7 +155,7 @@ fn merge(gap: &[usize], jobs: &mut [Job<CounterOp>], entered: Bounds, left: Boun
     let ret = gap.iter().map(|&at| jobs[at].ret).max().unwrap_or_default();
     others.iter().for_each(|&at| leave_out(&mut jobs[at]));
     let op = CounterOp::AddOneOf(Arc::new(Sums { sums, low: left.low, high: left.high }));
-    jobs[place] = Job { op, call, ret, must: true };
+    jobs[merged] = Job { op, call, ret, must: true };
 }
 
 /// All totals within `useful` that consist of `certain` plus a subset of the increments in `kinds`, which maps each

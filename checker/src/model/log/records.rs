@@ -89,7 +89,7 @@ impl<'h> Log<'h> {
     ///
     /// # Errors
     ///
-    /// If two appends of one value may have succeeded, so that their records cannot be told apart.
+    /// If two appends of one value may have succeeded, so that their records cannot be distinguished.
     pub(super) fn new(key: Option<&'h Key>, operations: &'h [Operation<'h>]) -> Result<Self, String> {
         let mut log = Self {
             key,

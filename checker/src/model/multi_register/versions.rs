@@ -173,9 +173,9 @@ impl Search {
             let next =
                 self.frame(frame.open.iter().copied().filter(|&open| open != txn).collect(), frame.called);
             steps += 1 + next.open.len() as u64;
-            let place = (next.called, next.open);
-            if !dead.contains(&place) {
-                stack.push(Frame { open: place.1, ..next });
+            let state = (next.called, next.open);
+            if !dead.contains(&state) {
+                stack.push(Frame { open: state.1, ..next });
             }
         }
         (Answer::Not { at: furthest }, steps)

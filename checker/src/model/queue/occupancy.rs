@@ -300,7 +300,7 @@ impl<'j> Occupancy<'j> {
         let looks = || self.found_empty.iter().map(|&job| &self.jobs[job]);
         let first = looks().map(|job| job.call).min().unwrap_or_default();
         let last = looks().map(|job| job.ret).max().unwrap_or_default();
-        // Collect in `open` the elements that the search must place: the repeated ones, and those that stay while the
+        // Collect in `open` the elements that the search must order: the repeated ones, and those that stay while the
         // queue may have been found empty. `kept` counts their enqueues.
         let mut open: Vec<Symbol> = Vec::new();
         let mut kept = 0;

@@ -66,16 +66,16 @@ pub(super) struct Grouped {
 
 impl Grouped {
     pub(super) fn new(jobs: &[Job<SetOp>]) -> Self {
-        let (mut places, mut groups) = (HashMap::new(), Vec::<(Symbol, u32)>::new());
+        let (mut indices, mut groups) = (HashMap::new(), Vec::<(Symbol, u32)>::new());
         let mut singles = Elements::default();
         for job in jobs.iter().filter(|job| job.must || job.call <= job.ret) {
             match job.op {
                 SetOp::AddLike(first) => {
-                    let place = *places.entry(first).or_insert(groups.len());
-                    if place == groups.len() {
+                    let index = *indices.entry(first).or_insert(groups.len());
+                    if index == groups.len() {
                         groups.push((first, 0));
                     }
-                    groups[place].1 += 1;
+                    groups[index].1 += 1;
                 }
                 SetOp::Add(element) | SetOp::Remove(element) => {
                     singles.insert(element);
@@ -99,14 +99,14 @@ impl Grouped {
         let mut before = vec![vec![false; groups.len()]; groups.len()];
         for shown in &reads {
             let (inside, outside): (Vec<usize>, Vec<usize>) =
-                (0..groups.len()).partition(|&place| shown.has(groups[place].0));
+                (0..groups.len()).partition(|&index| shown.has(groups[index].0));
             for &later in &outside {
                 inside.iter().for_each(|&earlier| before[later][earlier] = true);
             }
         }
-        let listed = |flags: Vec<bool>| (0..flags.len()).filter(|&place| flags[place]).collect();
+        let listed = |flags: Vec<bool>| (0..flags.len()).filter(|&index| flags[index]).collect();
         let before = before.into_iter().map(listed).collect();
-        Self { places, groups, before, grouped }
+        Self { places: indices, groups, before, grouped }
     }
 }
 
@@ -122,11 +122,11 @@ impl Model for Grouped {
     fn step(&self, state: &Self::State, op: &SetOp) -> impl Iterator<Item = Self::State> {
         let (singles, counts) = state;
         let next = match op {
-            SetOp::AddLike(first) => self.places.get(first).and_then(|&place| {
+            SetOp::AddLike(first) => self.places.get(first).and_then(|&index| {
                 let complete = |&earlier: &usize| counts[earlier] == self.groups[earlier].1;
-                self.before[place].iter().all(complete).then(|| {
+                self.before[index].iter().all(complete).then(|| {
                     let mut counts = counts.clone();
-                    counts[place] += 1;
+                    counts[index] += 1;
                     (singles.clone(), counts)
                 })
             }),

@@ -73,30 +73,30 @@ fn last_to_end(operations: &[Operation<'_>], reads: impl Iterator<Item = usize>)
 }
 
 impl<'h> Cell<'h> {
-    fn number(&self, place: usize) -> Option<usize> {
-        self.writes.binary_search_by_key(&place, |write| write.place).ok()
+    fn number(&self, position: usize) -> Option<usize> {
+        self.writes.binary_search_by_key(&position, |write| write.place).ok()
     }
 
-    fn put(&mut self, operations: &[Operation<'_>], place: usize) {
-        if operations[place].outcome() != Outcome::Ok {
+    fn put(&mut self, operations: &[Operation<'_>], position: usize) {
+        if operations[position].outcome() != Outcome::Ok {
             return;
         }
-        let is_later = |last: &usize| end(&operations[*last]) > end(&operations[place]);
-        self.last_put = self.last_put.filter(is_later).or(Some(place));
+        let is_later = |last: &usize| end(&operations[*last]) > end(&operations[position]);
+        self.last_put = self.last_put.filter(is_later).or(Some(position));
     }
 
-    fn read(&mut self, operations: &[Operation<'_>], place: usize, shown: &[usize], newest: Moment) {
+    fn read(&mut self, operations: &[Operation<'_>], position: usize, shown: &[usize], newest: Moment) {
         let mut shown: Vec<usize> = shown.iter().filter_map(|&write| self.number(write)).collect();
         for &write in &shown {
             let write = &mut self.writes[write];
-            write.seen_by.push(place);
-            if end(&operations[place]) < end(&operations[write.proof]) {
-                write.proof = place;
+            write.seen_by.push(position);
+            if end(&operations[position]) < end(&operations[write.proof]) {
+                write.proof = position;
             }
         }
         let base = shown.first().copied().filter(|&first| self.writes[first].replaces(operations));
         shown.sort_unstable();
-        self.reads.push(Response { place, base, shown, newest });
+        self.reads.push(Response { place: position, base, shown, newest });
     }
 
     /// The writes that a read misses, as indexes into `writes`, the latest first. They began after the read's base had
@@ -266,23 +266,28 @@ pub(super) fn of_string<'h>(operations: &[Operation<'h>]) -> Vec<Cause<'h>> {
     let mut times: FxHashMap<&str, usize> = FxHashMap::default();
     let writes = || {
         let writes = operations.iter().enumerate().filter(|(_, write)| matches!(write.f(), "put" | "append"));
-        writes.filter_map(|(place, write)| Some((place, write, write.argument().as_str()?)))
+        writes.filter_map(|(position, write)| Some((position, write, write.argument().as_str()?)))
     };
     for (_, write, piece) in writes().filter(|(_, write, _)| !write.was_never_sent()) {
         let has_failed = write.outcome() == Outcome::Fail;
         texts.add(write.f() == "put", piece, call(write), has_failed);
         *times.entry(piece).or_default() += usize::from(!has_failed);
     }
-    for (place, write, piece) in writes().filter(|(_, write, _)| write.outcome() != Outcome::Fail) {
+    for (position, write, piece) in writes().filter(|(_, write, _)| write.outcome() != Outcome::Fail) {
         if times[piece] == 1 && !piece.is_empty() {
-            cell.writes.push(Write { place, value: write.argument(), proof: place, seen_by: Vec::new() });
+            cell.writes.push(Write {
+                place: position,
+                value: write.argument(),
+                proof: position,
+                seen_by: Vec::new(),
+            });
         }
         if write.f() == "put" {
-            cell.put(operations, place);
+            cell.put(operations, position);
         }
     }
     let mut repeated = Causes::default();
-    for (place, read) in operations.iter().enumerate() {
+    for (position, read) in operations.iter().enumerate() {
         let Some(text) = strong_result(read, "get").map(|text| text.as_str().unwrap_or_default()) else {
             continue;
         };
@@ -298,11 +303,11 @@ pub(super) fn of_string<'h>(operations: &[Operation<'h>]) -> Vec<Cause<'h>> {
             if seen.insert(write) && replaced_by.is_none() {
                 traced.push(write);
             } else {
-                repeated.add(repeated_append(operations, write, replaced_by, place));
+                repeated.add(repeated_append(operations, write, replaced_by, position));
             }
         }
         let newest = traced.iter().map(|&write| call(&operations[write])).max().unwrap_or_default();
-        cell.read(operations, place, &traced, newest);
+        cell.read(operations, position, &traced, newest);
         // The put is untraced, so the read is evidence for its appends but is not checked for missed writes.
         if put.is_some_and(|put| cell.number(put).is_none()) {
             cell.reads.pop();
@@ -353,21 +358,23 @@ pub(super) fn of_registers<'h>(operations: &[Operation<'h>]) -> Vec<Cause<'h>> {
     let mut writers: FxHashMap<(&Value, &Value), Vec<usize>> = FxHashMap::default();
     let writes = || {
         let applied = operations.iter().enumerate().filter(|(_, txn)| txn.outcome() != Outcome::Fail);
-        applied.flat_map(|(place, txn)| steps(txn.argument(), "w").into_iter().map(move |step| (place, step)))
+        applied.flat_map(|(position, txn)| {
+            steps(txn.argument(), "w").into_iter().map(move |step| (position, step))
+        })
     };
-    writes().for_each(|(place, step)| writers.entry(step).or_default().push(place));
+    writes().for_each(|(position, step)| writers.entry(step).or_default().push(position));
     let (mut numbers, mut cells) = (FxHashMap::<&Value, usize>::default(), Vec::<Cell<'h>>::new());
-    for (place, (register, value)) in writes() {
+    for (position, (register, value)) in writes() {
         let number = *numbers.entry(register).or_insert_with(|| {
             cells.push(Cell { register: Some(register), ..Cell::default() });
             cells.len() - 1
         });
-        cells[number].put(operations, place);
+        cells[number].put(operations, position);
         if writers[&(register, value)].len() == 1 && !value.is_null() {
-            cells[number].writes.push(Write { place, value, proof: place, seen_by: Vec::new() });
+            cells[number].writes.push(Write { place: position, value, proof: position, seen_by: Vec::new() });
         }
     }
-    for (place, read) in operations.iter().enumerate() {
+    for (position, read) in operations.iter().enumerate() {
         let Some(result) = strong_result(read, "txn") else { continue };
         let trace = |(register, value): (&Value, &Value)| {
             let writer = match writers.get(&(register, value)).map(Vec::as_slice) {
@@ -380,7 +387,7 @@ pub(super) fn of_registers<'h>(operations: &[Operation<'h>]) -> Vec<Cause<'h>> {
         let traced: Vec<(usize, Option<usize>)> = steps(result, "r").into_iter().filter_map(trace).collect();
         let newest = traced.iter().filter_map(|&(_, writer)| Some(call(&operations[writer?]))).max();
         for (cell, writer) in traced {
-            cells[cell].read(operations, place, writer.as_slice(), newest.unwrap_or_default());
+            cells[cell].read(operations, position, writer.as_slice(), newest.unwrap_or_default());
         }
     }
     missed_writes::causes(operations, cells.iter().flat_map(|cell| cell.missed(operations)).collect())

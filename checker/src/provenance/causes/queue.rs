@@ -16,17 +16,17 @@ use crate::history::{Operation, Outcome, ValueKey};
 pub(super) fn scan<'h>(operations: &[Operation<'h>]) -> Vec<Cause<'h>> {
     // The enqueues and the dequeues of each element.
     let mut elements: FxHashMap<ValueKey<'h>, [Vec<usize>; 2]> = FxHashMap::default();
-    for (place, operation) in operations.iter().enumerate() {
+    for (position, operation) in operations.iter().enumerate() {
         let (side, values) = match (operation.f(), operation.outcome(), operation.result()) {
             ("enqueue", Outcome::Ok | Outcome::Info, _) => (0, std::slice::from_ref(operation.argument())),
             ("dequeue", Outcome::Ok, Some(element)) => (1, std::slice::from_ref(element)),
             ("drain", Outcome::Ok, Some(Value::Array(all))) => (1, all.as_slice()),
             _ => continue,
         };
-        values.iter().for_each(|value| elements.entry(value.into()).or_default()[side].push(place));
+        values.iter().for_each(|value| elements.entry(value.into()).or_default()[side].push(position));
     }
     let cause = |[enqueues, mut dequeues]: [Vec<usize>; 2]| {
-        dequeues.index_sort_by_key(|&place| operations[place].ret);
+        dequeues.index_sort_by_key(|&position| operations[position].ret);
         let (&[enqueue], &[first, second, ..]) = (&enqueues[..], &dequeues[..]) else { return None };
         if call(&operations[enqueue]) > end(&operations[first]) {
             return None;
@@ -36,9 +36,9 @@ pub(super) fn scan<'h>(operations: &[Operation<'h>]) -> Vec<Cause<'h>> {
         indexes.dedup();
         let proof = Proof::new(&indexes, vec![element.clone()]);
         let facts = ObjectFacts::DoubleDequeue { dequeue: cite(operations, second), proof };
-        let exclusion = |&place: &usize| match operations[place].f() {
-            "drain" => Exclusion::Part(place, element),
-            _ => Exclusion::Whole(place),
+        let exclusion = |&position: &usize| match operations[position].f() {
+            "drain" => Exclusion::Part(position, element),
+            _ => Exclusion::Whole(position),
         };
         let (proof, exclusions) = (vec![first], dequeues[1..].iter().map(exclusion).collect());
         let cause = Cause::new(DOUBLE_DEQUEUE, facts, enqueue, second);

@@ -89,10 +89,11 @@ impl<'o, 'h> Scan<'o, 'h> {
             })
         };
         let is_sent_write = |op: &Operation<'_>| matches!(op.f(), "add" | "remove") && !op.was_never_sent();
-        for (place, write) in operations.iter().enumerate().filter(|(_, op)| is_sent_write(op)) {
+        for (position, write) in operations.iter().enumerate().filter(|(_, op)| is_sent_write(op)) {
             let element = number(&mut elements, write.argument());
             let writes = &mut elements[element as usize].writes[usize::from(write.f() == "add")];
-            if write.outcome() == Outcome::Fail { &mut writes.failed } else { &mut writes.all }.push(place);
+            if write.outcome() == Outcome::Fail { &mut writes.failed } else { &mut writes.all }
+                .push(position);
         }
         elements
             .iter_mut()
@@ -104,14 +105,14 @@ impl<'o, 'h> Scan<'o, 'h> {
         let removed: Vec<Symbol> =
             (0..).zip(&elements).filter(is_removed).map(|(symbol, _)| symbol).collect();
         let mut reads = Vec::new();
-        for (place, read) in operations.iter().enumerate() {
+        for (position, read) in operations.iter().enumerate() {
             let Some(result) = strong_result(read, "read") else { continue };
             let (mut shown, mut newest) = (Elements::default(), Moment::START);
             for value in result.as_array().into_iter().flatten() {
                 let symbol = number(&mut elements, value);
                 let element = &mut elements[symbol as usize];
-                if !shown.insert(symbol) && element.repeated_in.last() != Some(&place) {
-                    element.repeated_in.push(place);
+                if !shown.insert(symbol) && element.repeated_in.last() != Some(&position) {
+                    element.repeated_in.push(position);
                 }
                 let added = element.writes[1].all.first().map(|&add| call(&operations[add]));
                 newest = added.filter(|&added| added < end(read)).map_or(newest, |added| newest.max(added));
@@ -124,7 +125,7 @@ impl<'o, 'h> Scan<'o, 'h> {
                     newest = newest.max(call(remove));
                 }
             }
-            reads.push(Response { place, call: call(read), ret: end(read), shown, newest });
+            reads.push(Response { place: position, call: call(read), ret: end(read), shown, newest });
         }
         let mut ended: Vec<usize> = (0..reads.len()).collect();
         ended.index_sort_by_key(|&read| reads[read].ret);

@@ -130,14 +130,15 @@ pub(super) struct Increments<'o, 'h> {
 impl<'o, 'h> Increments<'o, 'h> {
     pub(super) fn new(operations: &'o [Operation<'h>]) -> Self {
         let mut all = Self { operations, ..Self::default() };
-        for (place, add) in operations.iter().enumerate().filter(|(_, add)| is_sent_increment(add)) {
+        for (position, add) in operations.iter().enumerate().filter(|(_, add)| is_sent_increment(add)) {
             let Some(delta) = sum(add.argument()) else { continue };
             let (list, sums) = match add.outcome() {
                 Outcome::Ok => (0, &mut all.applied),
                 Outcome::Info => (1, &mut all.applied),
                 Outcome::Fail => (2, &mut all.failed),
             };
-            all.by_outcome[list][usize::from(delta > 0)].extend((delta != 0).then_some((place, delta.abs())));
+            all.by_outcome[list][usize::from(delta > 0)]
+                .extend((delta != 0).then_some((position, delta.abs())));
             sums.add(call(add), delta);
         }
         all

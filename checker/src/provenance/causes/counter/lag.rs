@@ -1,4 +1,4 @@
-//! Measures how far a counter's reads lag, so that lag can be told from lost increments.
+//! Measures how far a counter's reads lag, so that lag can be distinguished from lost increments.
 //!
 //! The *scan* is the pass in the parent module that groups wrong sums by *cause*. An `Absence` records a write that reads miss,
 //! and for how long; a later step decides from it between a stale read and a loss.
@@ -103,13 +103,13 @@ fn exceeded_reads(reads: &[EarlierSum]) -> impl Iterator<Item = &EarlierSum> {
 /// Walks back through the increments acknowledged before a read until they add up to what the read lacks, and returns
 /// the last one visited. `None` if the read lacks nothing, or more than all of them.
 fn oldest_missed_increment<'h>(earlier: &EarlierSum, operations: &[Operation<'h>]) -> Option<Operation<'h>> {
-    let EarlierSum { place, difference, .. } = *earlier;
+    let EarlierSum { place: position, difference, .. } = *earlier;
     if difference == 0 {
         return None;
     }
 
     let mut total = 0;
-    for add in operations[..place].iter().rev().filter(|add| is_due_before(add, &operations[place])) {
+    for add in operations[..position].iter().rev().filter(|add| is_due_before(add, &operations[position])) {
         total += sum(add.argument())?;
         if total * difference.signum() >= difference.abs() {
             return Some(*add);

@@ -104,12 +104,12 @@ impl<'o, 'h> Namer<'o, 'h> {
         }
         // Earlier reads may lag, so the last one shows best by how much the counter is too high.
         let is_read = |read: &Operation<'_>| read.f() != "add" && read.outcome() == Outcome::Ok;
-        if let Some(place) = operations.iter().rposition(is_read)
-            && let Some(sum) = operations[place].result().and_then(sum)
-            && let expected @ (_, high) = namer.increments.range(end(&operations[place]))
+        if let Some(position) = operations.iter().rposition(is_read)
+            && let Some(sum) = operations[position].result().and_then(sum)
+            && let expected @ (_, high) = namer.increments.range(end(&operations[position]))
             && sum > high
         {
-            namer.find(WrongSum { place, sum, expected, rule: Rule::Origin });
+            namer.find(WrongSum { place: position, sum, expected, rule: Rule::Origin });
         }
         namer
     }
@@ -142,12 +142,12 @@ impl<'o, 'h> Namer<'o, 'h> {
     }
 
     fn find(&mut self, wrong: WrongSum) -> Known {
-        let WrongSum { place, sum, expected: (low, high), rule } = wrong;
+        let WrongSum { place: position, sum, expected: (low, high), rule } = wrong;
         let (is_minimum, distance) = (sum < low, (low - sum).max(sum - high));
         let fits = |known: &&Known| {
             rule.admits(known.cause.fault) && (distance <= 0 || known.is_minimum == is_minimum)
         };
-        let own = self.by_response.get(&place).map(|&at| &self.known[at]).filter(fits);
+        let own = self.by_response.get(&position).map(|&at| &self.known[at]).filter(fits);
         if matches!(rule, Rule::Final { .. }) {
             // No other response is checked, so one cause must explain the whole difference.
             let others = self.known.iter().filter(|_| distance > 0).filter(fits);
@@ -164,7 +164,7 @@ impl<'o, 'h> Namer<'o, 'h> {
                 distance > 0 && (rule == Rule::Origin || wrong.is_explained_by(total, is_minimum))
             });
         let is_in_time =
-            |known: &&Known| call(&self.operations[known.culprit]) < end(&self.operations[place]);
+            |known: &&Known| call(&self.operations[known.culprit]) < end(&self.operations[position]);
         if let Some(known) = own.or(shift.map(|&(_, at)| &self.known[at]).filter(fits).filter(is_in_time)) {
             return known.clone();
         }
@@ -179,9 +179,9 @@ impl<'o, 'h> Namer<'o, 'h> {
     /// The cause of a response that the scan does not explain, such as an eventually consistent read. `explained` is
     /// the part of its distance from the bounds that known causes account for.
     fn by_itself(&mut self, wrong: WrongSum, explained: i128) -> Known {
-        let WrongSum { place, sum, expected, rule } = wrong;
-        let response = &self.operations[place];
-        let seen = Span { job: place, call: call(response), ret: end(response), value: sum, delta: 0 };
+        let WrongSum { place: position, sum, expected, rule } = wrong;
+        let response = &self.operations[position];
+        let seen = Span { job: position, call: call(response), ret: end(response), value: sum, delta: 0 };
         let mut gap = gap(seen, expected);
         gap.least -= explained;
         gap.most -= if rule == Rule::Origin { 0 } else { explained };
@@ -202,7 +202,7 @@ impl<'o, 'h> Namer<'o, 'h> {
         };
         let also_fits = culprits.faults[1..].iter().map(|fault| fault.name()).collect();
         let culprit =
-            culprits.increments.first().copied().unwrap_or(*self.firsts.entry(sum).or_insert(place));
+            culprits.increments.first().copied().unwrap_or(*self.firsts.entry(sum).or_insert(position));
         let cause = CounterCause { failed, ..culprits.facts(self.operations) };
         Known { is_minimum: sum < expected.0, cause, also_fits, culprit }
     }
