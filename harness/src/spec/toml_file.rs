@@ -36,9 +36,9 @@ fn with_hint<T: Document>(message: &str) -> Option<String> {
     }
 
     let key = unknown.strip_prefix("unknown field `")?;
-    let place = T::place_of(key, &names).or_else(|| place_at_top::<T>(key));
+    let relocation = T::place_of(key, &names).or_else(|| place_at_top::<T>(key));
     let similar = hint::question("", &hint::suggestions(Topic::Key, key, &names));
-    let advice = place.or(similar).unwrap_or_else(|| hint::available(Topic::Key, &names));
+    let advice = relocation.or(similar).unwrap_or_else(|| hint::available(Topic::Key, &names));
     Some(format!("unknown field `{key}`; {advice}"))
 }
 

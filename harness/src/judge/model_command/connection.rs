@@ -192,8 +192,8 @@ impl Connection {
             let line = line.map_err(|what| self.fail(&questions[oldest], &what))?;
 
             let matched = serde_json::from_slice::<Answer<'_>>(&line).ok().and_then(|answer| {
-                let place = waiting.iter().position(|&(id, _)| id == answer.id)?;
-                Some((waiting.remove(place)?.1, answer.states))
+                let position = waiting.iter().position(|&(id, _)| id == answer.id)?;
+                Some((waiting.remove(position)?.1, answer.states))
             });
             let Some((at, states)) = matched else {
                 let what =

@@ -122,8 +122,8 @@ mod tests {
     #[test]
     fn each_cell_is_spread_over_the_zones_and_gets_its_share_of_spares() {
         let topology = Topology { zones: Some(2), cells: Some(2), regions: None, spares: 2 };
-        let place = |node: StoreNode| format!("{} {}", node.cell.unwrap(), node.zone.unwrap());
-        let places: Vec<_> = (0..8).map(|index| place(topology.node(3, index))).collect();
-        assert_eq!(places, ["c1 z1", "c1 z2", "c1 z1", "c2 z2", "c2 z1", "c2 z2", "c1 z2", "c2 z1"]);
+        let location = |node: StoreNode| format!("{} {}", node.cell.unwrap(), node.zone.unwrap());
+        let locations: Vec<_> = (0..8).map(|index| location(topology.node(3, index))).collect();
+        assert_eq!(locations, ["c1 z1", "c1 z2", "c1 z1", "c2 z2", "c2 z1", "c2 z2", "c1 z2", "c2 z1"]);
     }
 }
