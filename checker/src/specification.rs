@@ -68,8 +68,8 @@ ids! {
 }
 
 impl From<usize> for JobId {
-    fn from(place: usize) -> Self {
-        Self::new(place)
+    fn from(index: usize) -> Self {
+        Self::new(index)
     }
 }
 

@@ -67,8 +67,8 @@ impl<'o, 'h> Report<'o, 'h> {
         self.findings.report()
     }
 
-    fn cite(&self, place: usize) -> Op {
-        Op::from(&self.operations[place])
+    fn cite(&self, position: usize) -> Op {
+        Op::from(&self.operations[position])
     }
 
     /// Marks the check as undecided, because `operation`, a read that should return a list, returned `found`.
@@ -83,7 +83,7 @@ impl<'o, 'h> Report<'o, 'h> {
     /// future read if `later` is a write of it invoked after the response, else as a phantom. A value that only a successful
     /// condition required is reported as `CONDITION_ACCEPTED`, unless a failed write may have made the condition true.
     pub(super) fn unwritten(&mut self, shown: Shown<'h>, failed: Option<OpId>, later: Option<OpId>) {
-        let (place, operation) = (shown.place.index(), &self.operations[shown.place.index()]);
+        let (position, operation) = (shown.place.index(), &self.operations[shown.place.index()]);
         let role = match (shown.facet, self.kind) {
             (Facet::Read, ObjectKind::Elements | ObjectKind::Queue) => Role::Element,
             (Facet::Read, _) => Role::Value,
@@ -92,7 +92,7 @@ impl<'o, 'h> Report<'o, 'h> {
             (Facet::Condition, _) => Role::Condition,
         };
         let observation = Observation {
-            read: self.cite(place),
+            read: self.cite(position),
             role,
             register: shown.part.cloned(),
             observed: shown.value.clone(),
@@ -109,53 +109,57 @@ impl<'o, 'h> Report<'o, 'h> {
         // write made it true.
         let was_false = role == Role::Condition && (failed.is_none() || operation.observed().is_some());
         let name = if was_false { CONDITION_ACCEPTED } else { name };
-        let first = || *self.phantoms.entry((operation.key(), shown.part, shown.value)).or_insert(place);
-        let mut cause = Cause::new(name, facts, write.unwrap_or_else(first), place);
+        let first = || *self.phantoms.entry((operation.key(), shown.part, shown.value)).or_insert(position);
+        let mut cause = Cause::new(name, facts, write.unwrap_or_else(first), position);
         cause.proof.extend(write.filter(|_| failed.is_none()));
         // Registers have a check of their own, which needs no exclusions from here.
         if self.kind != ObjectKind::Register && shown.facet == Facet::Read {
             cause.exclusions.push(match failed {
                 Some(failed) => Exclusion::Failure(failed.index()),
-                None if operation.f() == "dequeue" => Exclusion::Whole(place),
-                None => Exclusion::Part(place, shown.part.unwrap_or(shown.value)),
+                None if operation.f() == "dequeue" => Exclusion::Whole(position),
+                None => Exclusion::Part(position, shown.part.unwrap_or(shown.value)),
             });
         }
         self.add(cause);
     }
 
-    /// Reports that the read at position `place` returned a string that no puts and appends can produce. `first` is the position
+    /// Reports that the read at `position` returned a string that no puts and appends can produce. `first` is the position
     /// of the earliest read of the same phantom, whose string is a prefix of this one.
-    pub(super) fn unwritten_string(&mut self, place: usize, first: usize) {
-        let facts = ProvenanceFacts::NoWritesOfString { read: self.cite(place) };
-        let cause = Cause::new(PHANTOM_VALUE, facts, first, place);
-        self.add(Cause { exclusions: vec![Exclusion::Whole(place)], hides_rest: place != first, ..cause });
+    pub(super) fn unwritten_string(&mut self, position: usize, first: usize) {
+        let facts = ProvenanceFacts::NoWritesOfString { read: self.cite(position) };
+        let cause = Cause::new(PHANTOM_VALUE, facts, first, position);
+        self.add(Cause {
+            exclusions: vec![Exclusion::Whole(position)],
+            hides_rest: position != first,
+            ..cause
+        });
     }
 
-    /// Reports that the read at position `place` returned a string that needs the writes at the positions `writes`: an aborted
+    /// Reports that the read at `position` returned a string that needs the writes at the positions `writes`: an aborted
     /// read if they failed, a future read if they were invoked after the response. The last one is the culprit. Does nothing if
     /// there are none.
-    pub(super) fn string_of(&mut self, place: usize, writes: Vec<usize>) {
+    pub(super) fn string_of(&mut self, position: usize, writes: Vec<usize>) {
         let Some(&last) = writes.last() else { return };
         let has_failed = self.operations[last].outcome() == Outcome::Fail;
         let (write, observed) = (self.cite(last), self.operations[last].argument().clone());
         let observation =
-            Observation { read: self.cite(place), role: Role::Substring, register: None, observed };
+            Observation { read: self.cite(position), role: Role::Substring, register: None, observed };
         self.add(if has_failed {
             let facts = ProvenanceFacts::FailedWrite { observation, write };
-            let cause = Cause::new(ABORTED_READ, facts, last, place);
+            let cause = Cause::new(ABORTED_READ, facts, last, position);
             Cause { exclusions: writes.into_iter().map(Exclusion::Failure).collect(), ..cause }
         } else {
             let facts = ProvenanceFacts::LaterWrite { observation, write };
-            let cause = Cause::new(FUTURE_READ, facts, last, place);
-            Cause { proof: writes, exclusions: vec![Exclusion::Whole(place)], ..cause }
+            let cause = Cause::new(FUTURE_READ, facts, last, position);
+            Cause { proof: writes, exclusions: vec![Exclusion::Whole(position)], ..cause }
         });
     }
 
     /// Reports that the read `claim` returned its value with a version that belongs to no write of that value or, if `against`
     /// is set, with a version that contradicts that earlier response.
     pub(super) fn wrong_version(&mut self, WrongVersion { claim, against }: WrongVersion<'h>) {
-        let versioned = |place: OpId| {
-            let read = &self.operations[place.index()];
+        let versioned = |position: OpId| {
+            let read = &self.operations[position.index()];
             let extra = read.completion.map(Event::extra);
             let version = extra.and_then(|extra| match &extra.version {
                 Some(version) => serde_json::to_value(version).ok(),
@@ -169,8 +173,8 @@ impl<'o, 'h> Report<'o, 'h> {
             Some(earlier) => ProvenanceFacts::ConflictingVersions { earlier, observed },
             None => ProvenanceFacts::ForeignVersion { observed },
         };
-        let read = |place: OpId| &self.operations[place.index()];
-        let proof = against.into_iter().chain([claim.place]).map(|place| read(place).index).collect();
+        let read = |position: OpId| &self.operations[position.index()];
+        let proof = against.into_iter().chain([claim.place]).map(|position| read(position).index).collect();
         let key = read(claim.place).key();
         self.findings.add_with(WRONG_VERSION, || Finding::new(WRONG_VERSION, key, proof, facts));
     }

@@ -58,19 +58,19 @@ impl<'h> Sources<'h> {
         Self { numbers, others: HashMap::default(), failed: HashMap::default() }
     }
 
-    /// Records that the operation at position `place` writes `item`. Writes must be added in invocation order.
-    pub(super) fn add(&mut self, item: Item<'h>, place: OpId, has_failed: bool) {
+    /// Records that the operation at `position` writes `item`. Writes must be added in invocation order.
+    pub(super) fn add(&mut self, item: Item<'h>, position: OpId, has_failed: bool) {
         if has_failed {
-            self.failed.entry(item).or_insert(place);
+            self.failed.entry(item).or_insert(position);
             return;
         }
         if let Item::Number(object, number) = item
             && let Some(first) = usize::try_from(number).ok().and_then(|slot| self.numbers.get_mut(slot))
-            && first.get_or_insert((object, place)).0 == object
+            && first.get_or_insert((object, position)).0 == object
         {
             return;
         }
-        self.others.entry(item).or_insert(place);
+        self.others.entry(item).or_insert(position);
     }
 
     /// The position of the first operation that writes `item` and did not definitely fail.
@@ -80,7 +80,7 @@ impl<'h> Sources<'h> {
         {
             match *first {
                 None => return None,
-                Some((first, place)) if first == object => return Some(place),
+                Some((first, position)) if first == object => return Some(position),
                 Some(_) => {}
             }
         }

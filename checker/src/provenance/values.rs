@@ -35,18 +35,18 @@ const BLOCK: usize = 64;
 pub(super) fn judge(kind: ObjectKind, report: &mut Report<'_, '_>) {
     let operations = report.operations;
     let mut notes = Notes::new(kind, operations.len());
-    let (mut objects, mut places) = (Objects::default(), numbered(operations));
+    let (mut objects, mut positions) = (Objects::default(), numbered(operations));
     let mut keys = Vec::with_capacity(BLOCK);
     for block in operations.chunks(BLOCK) {
         notes.versions.take_answers(block);
         keys.clear();
         keys.extend(block.iter().map(Operation::key));
-        for (&key, (place, operation)) in keys.iter().zip(&mut places) {
+        for (&key, (position, operation)) in keys.iter().zip(&mut positions) {
             let key = objects.number(key);
-            notes.take(report, key, operation, place);
+            notes.take(report, key, operation, position);
             match listed(kind, operation) {
                 None => {}
-                Some(Ok(elements)) => notes.claims.push(Claim::List(key, place, elements)),
+                Some(Ok(elements)) => notes.claims.push(Claim::List(key, position, elements)),
                 Some(Err(odd)) => report.no_list(operation, odd),
             }
         }
@@ -58,8 +58,8 @@ pub(super) fn judge(kind: ObjectKind, report: &mut Report<'_, '_>) {
             Claim::Value(item, shown) => {
                 notes.look(report, item, shown);
             }
-            Claim::List(key, place, elements) => {
-                notes.look_at_all(report, whole(key), place, elements, &mut lists[key]);
+            Claim::List(key, position, elements) => {
+                notes.look_at_all(report, whole(key), position, elements, &mut lists[key]);
             }
         }
     }
@@ -89,9 +89,9 @@ impl<'h> Notes<'h> {
         Self { kind, sources, parts: HashMap::default(), claims, versions: Versions::new(operations) }
     }
 
-    /// Records what the next operation, at position `place`, writes and observes. An observed value that an earlier write
+    /// Records what the next operation, at `position`, writes and observes. An observed value that an earlier write
     /// explains is counted in `report` at once; the others are queued.
-    fn take(&mut self, report: &mut Report<'_, 'h>, key: KeyId, operation: &Operation<'h>, place: OpId) {
+    fn take(&mut self, report: &mut Report<'_, 'h>, key: KeyId, operation: &Operation<'h>, position: OpId) {
         let Self { kind, sources, parts, claims, versions } = self;
         let mut item = |(part, value): PartValue<'h>| {
             let next = ObjectId::new(parts.len());
@@ -99,22 +99,22 @@ impl<'h> Notes<'h> {
             Item::new(object, value)
         };
         let has_failed = operation.outcome() == Outcome::Fail;
-        brought(*kind, operation, |said| sources.add(item(said), place, has_failed));
+        brought(*kind, operation, |said| sources.add(item(said), position, has_failed));
         shown(*kind, operation, |facet, (part, value)| {
             let item = item((part, value));
             // Nearly every value comes from an earlier invocation, and need not be kept for later.
-            match sources.of(item).filter(|&source| source < place) {
-                None => claims.push(Claim::Value(item, Shown { place, facet, part, value })),
+            match sources.of(item).filter(|&source| source < position) {
+                None => claims.push(Claim::Value(item, Shown { place: position, facet, part, value })),
                 source => {
                     report.count();
                     if *kind == ObjectKind::Register && facet == Facet::Read {
-                        versions.look(item, place, source);
+                        versions.look(item, position, source);
                     }
                 }
             }
         });
         if *kind == ObjectKind::Register {
-            versions.take_write(whole(key), operation, place);
+            versions.take_write(whole(key), operation, position);
         }
     }
 
@@ -145,18 +145,18 @@ impl<'h> Notes<'h> {
         is_explained
     }
 
-    /// Checks the `elements` that the read at position `place` returned, and adds the unexplained ones to `report`. Skips the
+    /// Checks the `elements` that the read at `position` returned, and adds the unexplained ones to `report`. Skips the
     /// prefix shared with `last`, the object's last fully explained list, unless that was returned later. If all are explained,
     /// they become `last`.
     fn look_at_all(
         &mut self,
         report: &mut Report<'_, 'h>,
         object: ObjectId,
-        place: OpId,
+        position: OpId,
         elements: &'h [Value],
         last: &mut List<'h>,
     ) {
-        let end = answered(&report.operations[place.index()]);
+        let end = answered(&report.operations[position.index()]);
         if last.end > end {
             last.items.clear();
         }
@@ -164,7 +164,7 @@ impl<'h> Notes<'h> {
         let same = last.items.iter().zip(elements).take_while(|&(&one, other)| one == item(other)).count();
         let mut is_explained = true;
         for value in &elements[same..] {
-            let shown = Shown { place, facet: Facet::Read, part: None, value };
+            let shown = Shown { place: position, facet: Facet::Read, part: None, value };
             is_explained &= self.look(report, item(value), shown);
         }
         if is_explained {

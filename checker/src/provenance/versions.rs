@@ -155,23 +155,23 @@ impl<'h> Versions<'h> {
     }
 
     /// Records a write to a register, unless it failed.
-    pub(super) fn take_write(&mut self, register: ObjectId, operation: &Operation<'h>, place: OpId) {
+    pub(super) fn take_write(&mut self, register: ObjectId, operation: &Operation<'h>, position: OpId) {
         if operation.outcome() != Outcome::Fail
             && let Some(value) = operation.written()
         {
-            self.writes.push((Item::new(register, value), place));
+            self.writes.push((Item::new(register, value), position));
         }
     }
 
-    /// Queues the read of `item` at position `place` for checking, unless it reports no version or, like nearly all reads, the
+    /// Queues the read of `item` at `position` for checking, unless it reports no version or, like nearly all reads, the
     /// version of `source`, the value's first write.
-    pub(super) fn look(&mut self, item: Item<'h>, place: OpId, source: Option<OpId>) {
-        let beside = &self.reported[place];
+    pub(super) fn look(&mut self, item: Item<'h>, position: OpId, source: Option<OpId>) {
+        let beside = &self.reported[position];
         let own = source.map_or(&ReportedVersion::Nothing, |source| &self.reported[source]);
         let among = |own: &str| beside.text().is_some_and(|text| text.split('|').any(|dot| dot == own));
         let is_own = beside == own || own.text().is_some_and(among);
         if *beside != ReportedVersion::Nothing && !is_own {
-            self.claims.push(VersionedRead { place, item });
+            self.claims.push(VersionedRead { place: position, item });
         }
     }
 
@@ -233,14 +233,14 @@ impl<'h> Known<'h> {
         operations: &[Operation<'h>],
     ) -> Self {
         let mut known = Self::default();
-        for &VersionedRead { place, item } in claims {
+        for &VersionedRead { place: position, item } in claims {
             let nobody = Writers { nameless: [Moment::END; SORTS], count: 0 };
             known.writers.insert(item, nobody);
-            let marks = reported[place].marks().into_iter().flatten();
+            let marks = reported[position].marks().into_iter().flatten();
             known.owners.extend(marks.map(|mark| ((item.object(), mark), Owner::default())));
         }
-        for &(item, place) in writes {
-            known.write(item, &reported[place], &operations[place.index()]);
+        for &(item, position) in writes {
+            known.write(item, &reported[position], &operations[position.index()]);
         }
         known
     }
@@ -328,14 +328,14 @@ impl<'h> Seen<'h> {
         claim: &VersionedRead<'h>,
         marks: &[VersionId<'h>],
     ) -> Option<OpId> {
-        let &VersionedRead { item, place } = claim;
+        let &VersionedRead { item, place: position } = claim;
         let object = item.object();
         let single = match marks {
             &[mark] if known.is_unique(object, mark) && !known.is_owned(object, mark) => Some(mark),
             _ => None,
         };
         if let Some(mark) = single {
-            let &mut (held, by) = self.values.entry((object, mark)).or_insert((item, place));
+            let &mut (held, by) = self.values.entry((object, mark)).or_insert((item, position));
             if held != item {
                 return Some(by);
             }
@@ -353,7 +353,7 @@ impl<'h> Seen<'h> {
             return (mark.sort() == marks.first()?.sort() && !marks.contains(&mark)).then_some(by);
         }
         if let Some(mark) = single {
-            self.marks.insert(item, (mark, place));
+            self.marks.insert(item, (mark, position));
         }
         None
     }

@@ -26,17 +26,17 @@ pub(crate) struct Sampled<T> {
 }
 
 impl<'p, T> Sampled<&'p T> {
-    /// Samples up to `plan.injections` of `places`, the sites at which the fault `name` could be injected: a random one from
+    /// Samples up to `plan.injections` of the `sites` at which the fault `name` could be injected: a random one from
     /// each of that many near-equal ranges.
-    pub(crate) fn of(name: &str, places: &'p [T], plan: &SensitivityPlan<'_>) -> Self {
-        Self::of_stream(0, name, places, plan)
+    pub(crate) fn of(name: &str, sites: &'p [T], plan: &SensitivityPlan<'_>) -> Self {
+        Self::of_stream(0, name, sites, plan)
     }
 
     /// Like [`Sampled::of`], but draws from the random stream numbered `stream`, so that samples with one seed are independent.
-    pub(crate) fn of_stream(stream: u64, name: &str, places: &'p [T], plan: &SensitivityPlan<'_>) -> Self {
-        let (mut rng, count) = (Rng::new(plan.seed, stream), places.len() as u64);
+    pub(crate) fn of_stream(stream: u64, name: &str, sites: &'p [T], plan: &SensitivityPlan<'_>) -> Self {
+        let (mut rng, count) = (Rng::new(plan.seed, stream), sites.len() as u64);
         let picks = rng.one_of_each_stratum(count, plan.injections);
-        let picked = picks.filter_map(|at| places.get(usize::try_from(at).ok()?)).collect();
+        let picked = picks.filter_map(|at| sites.get(usize::try_from(at).ok()?)).collect();
         Self { name: name.to_owned(), places: count, picked }
     }
 }
@@ -61,8 +61,8 @@ pub(crate) fn tallies<T: Send + Sync>(
     let mut series = Vec::new();
     let mut known = Vec::new();
     let mut sites = Vec::new();
-    for (number, Sampled { name, places, picked }) in kinds.into_iter().enumerate() {
-        series.extend(series_of(number, &name, places, picked.len(), plan.seed));
+    for (number, Sampled { name, places: site_count, picked }) in kinds.into_iter().enumerate() {
+        series.extend(series_of(number, &name, site_count, picked.len(), plan.seed));
         known.push(vec![OnceLock::new(); picked.len()]);
         sites.push(picked);
     }
@@ -72,18 +72,18 @@ pub(crate) fn tallies<T: Send + Sync>(
 }
 
 /// The shuffled series of all sampled sites of a kind, and the `-at-end` series if the kind has one. `kind` is the kind's
-/// index, `places` its number of sites, and `sampled` how many of them were sampled.
-fn series_of(kind: usize, name: &str, places: u64, sampled: usize, seed: u64) -> Vec<Series> {
+/// index, `site_count` its number of sites, and `sampled` how many of them were sampled.
+fn series_of(kind: usize, name: &str, site_count: u64, sampled: usize, seed: u64) -> Vec<Series> {
     let mut sites: Vec<usize> = (0..sampled).collect();
     Rng::new(seed, SHUFFLES + kind as u64).shuffle(&mut sites);
 
     let end = sites_at_end(name, sampled).map(|count| Series {
         name: format!("{name}{AT_END}"),
-        places: places * count as u64 / sampled as u64,
+        places: site_count * count as u64 / sampled as u64,
         kind,
         sites: sites.iter().copied().filter(|&site| site >= sampled - count).collect(),
     });
-    std::iter::once(Series { name: name.to_owned(), places, kind, sites }).chain(end).collect()
+    std::iter::once(Series { name: name.to_owned(), places: site_count, kind, sites }).chain(end).collect()
 }
 
 /// Tries one site of each series in turn, until the plan says to stop, and returns the tallies by name. `outcome` takes the
@@ -105,7 +105,8 @@ fn take_turns(
         goes_on.then(|| (number, outcome(series[number].kind, series[number].sites[turn])))
     });
 
-    let empty = |Series { name, places, .. }| (name, Tally { places, ..Tally::default() });
+    let empty =
+        |Series { name, places: site_count, .. }| (name, Tally { places: site_count, ..Tally::default() });
     let mut tallies: Vec<_> = series.into_iter().map(empty).collect();
     for (number, outcome) in tried.into_iter().flatten() {
         tallies[number].1.count(outcome);

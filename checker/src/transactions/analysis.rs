@@ -125,8 +125,8 @@ impl Analyzer<'_> {
         let mut edges = Edges::with_room(parsed.operations.len() as u32, room);
         versions.relate(parsed, &happened, &mut edges);
         let data = edges.nodes;
-        let took_place = (0..parsed.operations.len() as u32).filter(|&at| happened[at as usize]);
-        let spans = took_place.map(|at| Span::of(parsed.operation(at), at));
+        let committed = (0..parsed.operations.len() as u32).filter(|&at| happened[at as usize]);
+        let spans = committed.map(|at| Span::of(parsed.operation(at), at));
         in_time(&mut edges, &spans.collect::<Vec<Span>>(), Relation::RealTime, 0);
         let components = cyclic_components(&edges, data);
         let is_lost_update = |direct: &DirectAnomaly| matches!(direct, DirectAnomaly::LostUpdate { .. });
@@ -461,15 +461,15 @@ fn cyclic_components(edges: &Edges, data: u32) -> Vec<(Vec<u32>, Vec<Edge>)> {
     });
     let mut size = vec![0_u32; number.len() + 1];
     number.iter().for_each(|&component| size[component as usize] += 1);
-    let mut place = vec![observations::NONE; size.len()];
+    let mut slots = vec![observations::NONE; size.len()];
     let mut found: Vec<(Vec<u32>, Vec<Edge>)> = Vec::new();
     for node in (0..data).filter(|&node| size[number[node as usize] as usize] > 1) {
-        let place = &mut place[number[node as usize] as usize];
-        if *place == observations::NONE {
-            *place = found.len() as u32;
+        let slot = &mut slots[number[node as usize] as usize];
+        if *slot == observations::NONE {
+            *slot = found.len() as u32;
             found.push((Vec::new(), Vec::new()));
         }
-        found[*place as usize].0.push(node);
+        found[*slot as usize].0.push(node);
     }
     if found.is_empty() {
         return found;
@@ -477,7 +477,7 @@ fn cyclic_components(edges: &Edges, data: u32) -> Vec<(Vec<u32>, Vec<Edge>)> {
     for edge in edges.all.iter().filter(|edge| edge.from < data && edge.to < data) {
         let component = number[edge.from as usize];
         if component == number[edge.to as usize] && size[component as usize] > 1 {
-            found[place[component as usize] as usize].1.push(*edge);
+            found[slots[component as usize] as usize].1.push(*edge);
         }
     }
     found

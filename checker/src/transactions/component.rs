@@ -60,9 +60,10 @@ impl<'c> Component<'c> {
         nodes: &[u32],
         edges: &[Edge],
     ) -> Self {
-        let place = |node: u32| nodes.partition_point(|&other| other < node) as u32;
-        let transactions = place(parsed.operations.len() as u32) as usize;
-        let local = edges.iter().map(|edge| Edge { from: place(edge.from), to: place(edge.to), ..*edge });
+        let index_of = |node: u32| nodes.partition_point(|&other| other < node) as u32;
+        let transactions = index_of(parsed.operations.len() as u32) as usize;
+        let local =
+            edges.iter().map(|edge| Edge { from: index_of(edge.from), to: index_of(edge.to), ..*edge });
         let data = Edges { all: local.collect(), nodes: nodes.len() as u32 };
         Self { parsed, versions, members: nodes[..transactions].to_vec(), data }
     }
@@ -187,13 +188,13 @@ impl<'c> Component<'c> {
     fn visibility_graph(&self, within: Within) -> Result<Graph, Exhausted> {
         let mut edges = Edges::new(self.members.len() as u32);
         let mut writes: BTreeMap<u32, Vec<(u32, u32)>> = BTreeMap::new();
-        for (&member, place) in self.members.iter().zip(0..) {
+        for (&member, node) in self.members.iter().zip(0..) {
             for (write, at) in self.parsed.writes_of(member) {
-                writes.entry(write.key).or_default().push((at, place));
+                writes.entry(write.key).or_default().push((at, node));
             }
         }
         let mut pairs = 0;
-        for (&member, place) in self.members.iter().zip(0..) {
+        for (&member, node) in self.members.iter().zip(0..) {
             for read in self.parsed.reads_of(member) {
                 let of_key = writes.get(&read.key).map_or(&[][..], Vec::as_slice);
                 pairs += of_key.len();
@@ -202,8 +203,8 @@ impl<'c> Component<'c> {
                 }
                 for &(write, by) in of_key {
                     match self.versions.shows(self.parsed, read, write) {
-                        Some(true) => edges.add(by, place, Relation::Read, read.key),
-                        Some(false) => edges.add(place, by, Relation::Anti, read.key),
+                        Some(true) => edges.add(by, node, Relation::Read, read.key),
+                        Some(false) => edges.add(node, by, Relation::Anti, read.key),
                         None => {}
                     }
                 }

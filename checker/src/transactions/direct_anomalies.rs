@@ -82,10 +82,10 @@ impl DirectAnomaly {
         }
     }
 
-    /// The value that a read returned: the element at position `place` of a list, or the value of a register.
-    pub(crate) fn value(parsed: &ParsedHistory<'_>, read: u32, place: u32) -> Atom {
+    /// The value that a read returned: the element at `position` of a list, or the value of a register.
+    pub(crate) fn value(parsed: &ParsedHistory<'_>, read: u32, position: u32) -> Atom {
         let read = &parsed.reads[read as usize];
-        if parsed.objects == Objects::Lists { parsed.element(read, place) } else { read.seen }
+        if parsed.objects == Objects::Lists { parsed.element(read, position) } else { read.seen }
     }
 
     pub(crate) fn cause(self, parsed: &ParsedHistory<'_>) -> Cause {
@@ -95,7 +95,7 @@ impl DirectAnomaly {
         let (number, value) = match self {
             Self::Internal { at } => (parsed.odd[at as usize].by, Atom::NULL),
             Self::Future { read, .. } => (read_at(read).by, Atom::NULL),
-            Self::Phantom { read, place } => (key(read), Self::value(parsed, read, place)),
+            Self::Phantom { read, place: position } => (key(read), Self::value(parsed, read, position)),
             Self::Duplicate { write, .. }
             | Self::Aborted { write, .. }
             | Self::Intermediate { write, .. }
@@ -116,9 +116,9 @@ impl DirectAnomaly {
     /// The indexes of the writes whose loss would explain this anomaly. Empty if no loss could.
     pub(crate) fn victims(self, parsed: &ParsedHistory<'_>) -> Vec<u32> {
         match self {
-            Self::Incompatible { read, longest, place } => {
+            Self::Incompatible { read, longest, place: position } => {
                 let writer = |read: u32| {
-                    parsed.writer(parsed.reads[read as usize].key, Self::value(parsed, read, place))
+                    parsed.writer(parsed.reads[read as usize].key, Self::value(parsed, read, position))
                 };
                 [read, longest].into_iter().filter_map(writer).collect()
             }
@@ -142,16 +142,18 @@ pub(crate) fn wrong_responses(
         let (cause, transactions) = (direct.cause(parsed), direct.transactions(parsed));
         responses
             .insert((cause, transactions[usize::from(matches!(direct, DirectAnomaly::LostUpdate { .. }))]));
-        let (read, value, place) = match direct {
+        let (read, value, position) = match direct {
             _ if parsed.objects == Objects::Registers => continue,
             DirectAnomaly::Aborted { read, write } => (read, parsed.writes[write as usize].value, None),
-            DirectAnomaly::Phantom { read, place } => (read, DirectAnomaly::value(parsed, read, place), None),
-            DirectAnomaly::Duplicate { read, write, place, .. } => {
-                (read, parsed.writes[write as usize].value, Some(place))
+            DirectAnomaly::Phantom { read, place: position } => {
+                (read, DirectAnomaly::value(parsed, read, position), None)
+            }
+            DirectAnomaly::Duplicate { read, write, place: position, .. } => {
+                (read, parsed.writes[write as usize].value, Some(position))
             }
             _ => continue,
         };
-        elements.insert((parsed.reads[read as usize].key, value, place), cause);
+        elements.insert((parsed.reads[read as usize].key, value, position), cause);
     }
     let mut counts: FxHashMap<Cause, u64> = FxHashMap::default();
     responses.iter().for_each(|&(cause, _)| *counts.entry(cause).or_default() += 1);
@@ -159,9 +161,10 @@ pub(crate) fn wrong_responses(
     let keys: FxHashSet<u32> = elements.keys().map(|&(key, ..)| key).collect();
     let mut last_reader: FxHashMap<Cause, u32> = FxHashMap::default();
     for read in parsed.reads.iter().filter(|read| keys.contains(&read.key)) {
-        for (&value, place) in parsed.others(read).iter().zip(read.skipped..) {
-            for &cause in
-                [None, Some(place)].iter().filter_map(|&place| elements.get(&(read.key, value, place)))
+        for (&value, position) in parsed.others(read).iter().zip(read.skipped..) {
+            for &cause in [None, Some(position)]
+                .iter()
+                .filter_map(|&position| elements.get(&(read.key, value, position)))
             {
                 if last_reader.insert(cause, read.by) != Some(read.by)
                     && !responses.contains(&(cause, read.by))
@@ -177,9 +180,9 @@ pub(crate) fn wrong_responses(
 /// The keys to which a failed transaction wrote a value that another write also wrote, if an aborted read in `odd` shows that
 /// the transaction was applied. Reads of that value are ambiguous. A key may repeat.
 pub(crate) fn written_again(parsed: &ParsedHistory<'_>, odd: &[DirectAnomaly]) -> impl Iterator<Item = u32> {
-    let took_place = aborted(odd).map(|write| parsed.writes[write as usize].by);
+    let applied = aborted(odd).map(|write| parsed.writes[write as usize].by);
     let again = |(write, at): &(&Write, u32)| parsed.writer(write.key, write.value) != Some(*at);
-    took_place.flat_map(|by| parsed.writes_of(by)).filter(again).map(|(write, _)| write.key)
+    applied.flat_map(|by| parsed.writes_of(by)).filter(again).map(|(write, _)| write.key)
 }
 
 /// The index of the failed write that each aborted read among `anomalies` returned.

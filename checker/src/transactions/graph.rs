@@ -127,9 +127,9 @@ impl Graph {
         }
         let mut targets = vec![(0, Label(0)); edges.all.len()];
         for edge in &edges.all {
-            let place = &mut starts[edge.from as usize + 1];
-            targets[*place as usize] = (edge.to, edge.label);
-            *place += 1;
+            let slot = &mut starts[edge.from as usize + 1];
+            targets[*slot as usize] = (edge.to, edge.label);
+            *slot += 1;
         }
         starts.pop();
         Self { starts, targets }

@@ -304,8 +304,8 @@ impl<'h> ParsedHistory<'h> {
     }
 
     fn write(&mut self, value: Atom, by: u32, key: u32, first_read: usize, first_write: usize) {
-        let place = self.writes.len();
-        let before = (first_write..place).rev().find(|&at| self.writes[at].key == key);
+        let index = self.writes.len();
+        let before = (first_write..index).rev().find(|&at| self.writes[at].key == key);
         let after = match (before, self.objects) {
             (Some(before), Objects::Registers) => self.writes[before].after,
             _ => self.read_before(key, first_read),
@@ -318,14 +318,14 @@ impl<'h> ParsedHistory<'h> {
         // If a failed write and another write have the same value, attribute reads of that value to the other write.
         let failed =
             |write: u32| self.operations[self.writes[write as usize].by as usize].outcome() == Outcome::Fail;
-        let place = place as u32;
+        let index = index as u32;
         match self.writers.get(key, value) {
             Some(earlier) if !failed(earlier) => {
-                if !failed(place) {
-                    self.repeated.push((earlier, place));
+                if !failed(index) {
+                    self.repeated.push((earlier, index));
                 }
             }
-            _ => self.writers.set(key, value, place),
+            _ => self.writers.set(key, value, index),
         }
     }
 
@@ -405,9 +405,9 @@ impl<'h> ParsedHistory<'h> {
         &list[..list.len() - read.own as usize]
     }
 
-    /// The element that `read` returned at position `place`, counted from 0 in the full list. It must not be an omitted one.
-    pub(crate) fn element(&self, read: &Read, place: u32) -> Atom {
-        self.elements(read)[(place - read.skipped) as usize]
+    /// The element that `read` returned at `position`, counted from 0 in the full list. It must not be an omitted one.
+    pub(crate) fn element(&self, read: &Read, position: u32) -> Atom {
+        self.elements(read)[(position - read.skipped) as usize]
     }
 
     pub(crate) fn value(&self, atom: Atom) -> Value {

@@ -198,11 +198,11 @@ fn break_list(seen: &mut Value, fault: &Fault<'_>) {
     }
     let shown = if seen.is_object() { &mut seen[LAST] } else { seen };
     let Some(list) = shown.as_array_mut() else { return };
-    let Some(place) = list.iter().position(|element| element == fault.element) else { return };
+    let Some(index) = list.iter().position(|element| element == fault.element) else { return };
     match fault.kind {
-        INCOMPATIBLE_ORDER => list.swap(place, place.saturating_sub(1)),
-        DUPLICATE_ELEMENT => list.insert(place, fault.element.clone()),
-        _ => drop(list.remove(place)),
+        INCOMPATIBLE_ORDER => list.swap(index, index.saturating_sub(1)),
+        DUPLICATE_ELEMENT => list.insert(index, fault.element.clone()),
+        _ => drop(list.remove(index)),
     }
 }
 

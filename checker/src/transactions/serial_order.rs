@@ -54,17 +54,17 @@ pub(crate) fn explained(parsed: &ParsedHistory<'_>, graph: &Graph, members: &[u3
     for node in (0..graph.nodes() as u32).filter(|&node| before[node as usize] == 0) {
         free(&mut schedule, &mut joints, node);
     }
-    let mut placed = 0;
+    let mut executed = 0;
     loop {
         let node = match joints.pop() {
             Some(joint) => joint,
             None => match schedule.next() {
                 Some(Some(node)) => {
-                    placed += 1;
+                    executed += 1;
                     node
                 }
                 Some(None) => return false,
-                None => return placed == members.len(),
+                None => return executed == members.len(),
             },
         };
         for &(to, _) in graph.from(node) {

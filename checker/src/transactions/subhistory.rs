@@ -90,13 +90,13 @@ impl<'s> Subhistory<'s> {
             history.spans.push(Span::of(parsed.operation(member), writer));
             let counts = |key: u32| known.is_clear(key) && !excluded.has_write(member, key);
             for (write, at) in parsed.writes_of(member).filter(|(write, _)| counts(write.key)) {
-                let place = match known {
+                let position = match known {
                     Versions::Lists(lists) if lists.may_be_unseen(write.key, at) => continue,
                     Versions::Lists(lists) => lists.place(at),
                     Versions::Registers(_) => NONE,
                 };
-                if write.is_last || place != NONE {
-                    history.versions.push(Version { key: write.key, place, write: at, writer });
+                if write.is_last || position != NONE {
+                    history.versions.push(Version { key: write.key, place: position, write: at, writer });
                 }
             }
         }

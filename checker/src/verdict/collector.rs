@@ -75,9 +75,9 @@ impl Findings {
         *count += 1;
         // `--allow` matches general names too, so each combination of names must show.
         let is_new = self.listed.insert(finding.names().map(str::to_owned).collect());
-        let place = (*count <= LISTED || is_new).then_some(self.report.findings.len());
-        self.causes.extend(cause.map(|cause| (cause, place)));
-        if place.is_some() {
+        let position = (*count <= LISTED || is_new).then_some(self.report.findings.len());
+        self.causes.extend(cause.map(|cause| (cause, position)));
+        if position.is_some() {
             self.report.findings.push(finding);
         } else if *count <= KEPT {
             self.report.unlisted.push(finding);

@@ -256,13 +256,13 @@ impl Removal {
         let mut disputes: FxHashMap<u32, (u32, i64)> = FxHashMap::default();
         let mut dissents = vec![false; parsed.reads.len()];
         for &direct in anomalies {
-            let DirectAnomaly::Incompatible { read, place, .. } = direct else { continue };
+            let DirectAnomaly::Incompatible { read, place: position, .. } = direct else { continue };
             let key = parsed.reads[read as usize].key;
             if parsed.partial.contains(&key) {
                 continue;
             }
-            let (first, majority) = disputes.entry(key).or_insert((place, 0));
-            *first = place.min(*first);
+            let (first, majority) = disputes.entry(key).or_insert((position, 0));
+            *first = position.min(*first);
             *majority += 1;
             dissents[read as usize] = true;
             for write in direct.victims(parsed) {

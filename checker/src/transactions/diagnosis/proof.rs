@@ -78,11 +78,11 @@ impl Prover<'_> {
 
     pub(crate) fn facts(&self, direct: DirectAnomaly) -> IsolationFacts {
         let parsed = self.parsed;
-        let value = |read: u32, place: u32| parsed.value(DirectAnomaly::value(parsed, read, place));
-        let sighting = |read: u32, place: u32| Sighting {
+        let value = |read: u32, position: u32| parsed.value(DirectAnomaly::value(parsed, read, position));
+        let sighting = |read: u32, position: u32| Sighting {
             read: self.read_at(read),
-            position: u64::from(place) + 1,
-            element: value(read, place),
+            position: u64::from(position) + 1,
+            element: value(read, position),
         };
         let update = |write: u32| Update {
             read: self.read_at(parsed.writes[write as usize].after),
@@ -90,14 +90,14 @@ impl Prover<'_> {
         };
         match direct {
             DirectAnomaly::Internal { at } => self.internal(&parsed.odd[at as usize]),
-            DirectAnomaly::Phantom { read, place } => {
-                IsolationFacts::PhantomValue { read: self.read_at(read), value: value(read, place) }
+            DirectAnomaly::Phantom { read, place: position } => {
+                IsolationFacts::PhantomValue { read: self.read_at(read), value: value(read, position) }
             }
-            DirectAnomaly::Duplicate { write, read, place, earlier, first } => {
+            DirectAnomaly::Duplicate { write, read, place: position, earlier, first } => {
                 IsolationFacts::RepeatedElement {
                     write: self.write(write),
                     first: sighting(earlier, first),
-                    second: sighting(read, place),
+                    second: sighting(read, position),
                     persists: !parsed.past.goes_on
                         && self.versions.is_clear(parsed.writes[write as usize].key),
                 }
@@ -113,9 +113,9 @@ impl Prover<'_> {
             DirectAnomaly::Future { read, write } => {
                 IsolationFacts::FutureRead { read: self.read_at(read), write: self.write(write) }
             }
-            DirectAnomaly::Incompatible { read, longest, place } => {
+            DirectAnomaly::Incompatible { read, longest, place: position } => {
                 let (first, second) =
-                    (sighting(read.min(longest), place), sighting(read.max(longest), place));
+                    (sighting(read.min(longest), position), sighting(read.max(longest), position));
                 IsolationFacts::ConflictingLists { first, second }
             }
             DirectAnomaly::Reordered { write, read } => IsolationFacts::ReorderedAppends {
@@ -134,11 +134,10 @@ impl Prover<'_> {
     fn internal(&self, read: &Read) -> IsolationFacts {
         let own: Vec<u32> = self.writes(read.by, read.key).take(read.own as usize).collect();
         let seen = self.parsed.elements(read).iter().rev();
-        let is_in_place =
-            |&(&write, &element): &(&u32, &_)| self.parsed.writes[write as usize].value == element;
-        let in_place = own.iter().rev().zip(seen).take_while(is_in_place).count();
+        let is_match = |&(&write, &element): &(&u32, &_)| self.parsed.writes[write as usize].value == element;
+        let matched = own.iter().rev().zip(seen).take_while(is_match).count();
         IsolationFacts::MissedOwnWrite {
-            write: self.write(own[own.len() - 1 - in_place]),
+            write: self.write(own[own.len() - 1 - matched]),
             read: self.read(read),
         }
     }
@@ -232,11 +231,12 @@ impl Prover<'_> {
 
     fn appended(&self, step: Step, lists: &Lists) -> Option<Edge> {
         let key = step.label.key();
-        let placed = |by| self.writes(by, key).filter(|&at| !lists.may_be_unseen(key, at));
-        let one = placed(step.from).min_by_key(|&at| lists.place(at))?;
-        let other = placed(step.to).max_by_key(|&at| lists.place(at))?;
-        let place = [other, one].into_iter().map(|at| lists.place(at)).find(|&place| place != NONE)?;
-        let read = self.read(self.parsed.reads.get(lists.shown_by(key, place) as usize)?);
+        let ordered = |by| self.writes(by, key).filter(|&at| !lists.may_be_unseen(key, at));
+        let one = ordered(step.from).min_by_key(|&at| lists.place(at))?;
+        let other = ordered(step.to).max_by_key(|&at| lists.place(at))?;
+        let position =
+            [other, one].into_iter().map(|at| lists.place(at)).find(|&position| position != NONE)?;
+        let read = self.read(self.parsed.reads.get(lists.shown_by(key, position) as usize)?);
         let (earlier, later) = (self.write(one), self.write(other));
         Some(match lists.place(other) {
             NONE => Edge::UnreadAppend { earlier, later, read },

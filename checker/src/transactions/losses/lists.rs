@@ -24,9 +24,9 @@ pub(super) fn missing(
     let sighting = sightings.of(write);
     let was_seen = sighting.until.is_some();
 
-    if let Some((_, place)) = sighting.last {
+    if let Some((_, position)) = sighting.last {
         // Only a read that is too short, or that shows its position, proves that it is gone.
-        missing.read = *later.iter().find(|&&read| parsed.reads[read as usize].skipped <= place)?;
+        missing.read = *later.iter().find(|&&read| parsed.reads[read as usize].skipped <= position)?;
     } else if parsed.partial.contains(&key) && (was_seen || !lists.is_clear(key) || lists.has_gaps(key)) {
         // It may be among the elements that the reads omit.
         return None;

@@ -66,7 +66,7 @@ impl Sightings {
         for (read, at) in ordinary.chain(parsed.odd.iter().map(|read| (read, None))) {
             let began = parsed.began(read.by);
             let end = parsed.acknowledged(read.by);
-            for (write, place) in parsed.returned(read) {
+            for (write, position) in parsed.returned(read) {
                 let sighting = &mut sightings[write as usize];
                 sighting.until = sighting.until.max(end.or(Some(began)));
                 sighting.began = sighting.began.max(began);
@@ -76,7 +76,7 @@ impl Sightings {
                     sighting.first = Some(at);
                 }
                 if sighting.last.is_none_or(|(last, _)| end > read_end(parsed, last)) {
-                    sighting.last = Some((at, place));
+                    sighting.last = Some((at, position));
                 }
             }
         }

@@ -78,10 +78,16 @@ impl Tails {
             let mut previous = None;
             let shown = parsed.others(read);
             let unknown = (shown.is_empty() && read.skipped > 0).then_some(Atom::NULL);
-            for (value, place) in shown.iter().copied().chain(unknown).zip(read.skipped..) {
-                let at = *numbers.entry((place, value)).or_insert(elements.len());
+            for (value, position) in shown.iter().copied().chain(unknown).zip(read.skipped..) {
+                let at = *numbers.entry((position, value)).or_insert(elements.len());
                 if at == elements.len() {
-                    elements.push(Element { place, value, first: span, last: span, previous: Vec::new() });
+                    elements.push(Element {
+                        place: position,
+                        value,
+                        first: span,
+                        last: span,
+                        previous: Vec::new(),
+                    });
                 }
                 let element = &mut elements[at];
                 element.first = element.first.merge(span, u32::min);
@@ -137,8 +143,8 @@ impl Tails {
         self.numbers.get(&(element.place.checked_sub(1)?, *parsed.others(read).last()?)).copied()
     }
 
-    fn count_below(&self, place: u32) -> usize {
-        self.sorted.partition_point(|&at| self.elements[at].place < place)
+    fn count_below(&self, position: u32) -> usize {
+        self.sorted.partition_point(|&at| self.elements[at].place < position)
     }
 }
 

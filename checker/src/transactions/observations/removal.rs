@@ -47,7 +47,7 @@ impl ParsedHistory<'_> {
         let writes = values
             .iter()
             .zip(read.skipped..)
-            .filter_map(|(&value, place)| Some((self.writer(read.key, value)?, place)));
+            .filter_map(|(&value, position)| Some((self.writer(read.key, value)?, position)));
         writes.filter(|&(write, _)| self.writes[write as usize].by != read.by)
     }
 

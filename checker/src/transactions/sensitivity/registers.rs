@@ -101,11 +101,11 @@ impl<'h> Registers<'h> {
             all.iter().filter(|(act, ..)| is_read(act)).map(|(_, key, seen)| (*key, *seen)).collect();
         // The reads whose previous value is known: the key, the value read, the previous value, and the writer that was
         // read.
-        let told: Vec<_> = reads
+        let known_reads: Vec<_> = reads
             .iter()
             .filter_map(|&(key, seen)| self.before(key, seen, at).map(|(before, by)| (key, seen, before, by)))
             .collect();
-        for &(key, _, before, by) in &told {
+        for &(key, _, before, by) in &known_reads {
             let (kind, concerned) = match written.as_slice() {
                 [] => (STALE_READ, vec![key]),
                 all if all.contains(&key) => (LOST_UPDATE, vec![key]),
@@ -114,11 +114,13 @@ impl<'h> Registers<'h> {
             let amid_writes = is_amid(&operations[by], operation);
             candidates.add(kind, amid_writes, Fault { at, wrong_values: vec![(key, before)], concerned });
         }
-        let [(key, seen, before, by), ..] = told.as_slice() else { return };
+        let [(key, seen, before, by), ..] = known_reads.as_slice() else { return };
         if !written.is_empty() {
             return;
         }
-        if let Some((other, ..)) = told[1..].iter().find(|(other, .., writer)| other != key && writer == by) {
+        if let Some((other, ..)) =
+            known_reads[1..].iter().find(|(other, .., writer)| other != key && writer == by)
+        {
             let fault = Fault { at, wrong_values: vec![(key, before)], concerned: vec![key, other] };
             candidates.add(FRACTURED_READ, false, fault);
         }

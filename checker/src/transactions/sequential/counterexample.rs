@@ -25,20 +25,20 @@ use crate::verdict::Budget;
 /// The most writes that a finding lists as context, in addition to the operations of its counterexample.
 const CONTEXT: usize = 8;
 
-/// A `nonsequential` finding for the steps at the indexes `places`, neither minimised nor given a specific name.
-pub(super) fn plain(objects: &[Object<'_>], steps: &Steps, places: &[u32]) -> Finding {
-    let members: Vec<&Step> = places.iter().map(|&place| &steps.all[place as usize]).collect();
+/// A `nonsequential` finding for the steps at `indexes`, neither minimised nor given a specific name.
+pub(super) fn plain(objects: &[Object<'_>], steps: &Steps, indexes: &[u32]) -> Finding {
+    let members: Vec<&Step> = indexes.iter().map(|&at| &steps.all[at as usize]).collect();
     let ops: Vec<u64> = members.iter().map(|step| objects[step.key].operation(step.entry).index).collect();
     let facts = OrderFacts::NoSequentialOrder { operations: ops.iter().copied().map(Op::Index).collect() };
 
-    let key = common_key(steps, places).and_then(|key| objects[key].key);
+    let key = common_key(steps, indexes).and_then(|key| objects[key].key);
     let mut finding = Finding::new(NONSEQUENTIAL, key, ops, facts);
     finding.anomaly.irreducible = false;
     finding
 }
 
-fn common_key(steps: &Steps, places: &[u32]) -> Option<usize> {
-    let mut keys = places.iter().map(|&place| steps.all[place as usize].key);
+fn common_key(steps: &Steps, indexes: &[u32]) -> Option<usize> {
+    let mut keys = indexes.iter().map(|&at| steps.all[at as usize].key);
     let first = keys.next()?;
     keys.all(|key| key == first).then_some(first)
 }
@@ -53,11 +53,11 @@ pub(super) fn exclude(
     budget: &mut Budget,
 ) -> Finding {
     let writers = Writers::new(&steps.all);
-    let (places, is_minimal) = minimised(steps, &writers, core, budget);
-    let relaxed = writers.relaxed(&steps.all, &places);
-    let (members, sources) = relaxed.split_at(places.len());
+    let (indexes, is_minimal) = minimised(steps, &writers, core, budget);
+    let relaxed = writers.relaxed(&steps.all, &indexes);
+    let (members, sources) = relaxed.split_at(indexes.len());
     let index = |step: &Step| objects[step.key].operation(step.entry).index;
-    let mut finding = plain(objects, steps, &places).with_context(sources.iter().take(CONTEXT).map(index));
+    let mut finding = plain(objects, steps, &indexes).with_context(sources.iter().take(CONTEXT).map(index));
     finding.anomaly.irreducible = is_minimal;
     finding.undiagnosed = !is_minimal;
     let mut is_ordered_without_sequence_of = |reads: &[usize]| {
@@ -65,11 +65,11 @@ pub(super) fn exclude(
         reads.iter().for_each(|&at| freed[at].process = None);
         matches!(solve(&freed, &steps.initial, budget), Answer::Ordered)
     };
-    let object = common_key(steps, &places).filter(|_| is_minimal).map(|key| &objects[key]);
+    let object = common_key(steps, &indexes).filter(|_| is_minimal).map(|key| &objects[key]);
     if let Some(name) = object.and_then(|object| name(object, members, &mut is_ordered_without_sequence_of)) {
         finding.specialise(name);
     }
-    let observers = places.into_iter().filter(|&at| steps.all[at as usize].need != Need::Any);
+    let observers = indexes.into_iter().filter(|&at| steps.all[at as usize].need != Need::Any);
     if let Some(last) = observers.max_by_key(|&at| steps.all[at as usize].ret) {
         steps.all[last as usize].need = Need::Any;
     }

@@ -59,9 +59,9 @@ impl GroupEdges {
             }
         };
         match self.members[start..end].binary_search(&who) {
-            Ok(place) => {
-                miss(self.up_to[start..start + place].last());
-                miss(self.from[start + place + 1..end].first());
+            Ok(index) => {
+                miss(self.up_to[start..start + index].last());
+                miss(self.from[start + index + 1..end].first());
             }
             Err(_) => miss(self.up_to[start..end].last()),
         }

@@ -96,12 +96,12 @@ impl Lists {
             }
             let longest = &parsed.reads[self.longest[read.key as usize] as usize];
             let shown = self.pieces.entry(read.key).or_insert_with(|| vec![NONE; longest.length()]);
-            for (&element, place) in parsed.others(read).iter().zip(read.skipped..) {
-                let other = &mut shown[place as usize];
+            for (&element, position) in parsed.others(read).iter().zip(read.skipped..) {
+                let other = &mut shown[position as usize];
                 if *other == NONE {
                     *other = at;
-                } else if parsed.element(&parsed.reads[*other as usize], place) != element {
-                    odd.push(DirectAnomaly::Incompatible { read: at, longest: *other, place });
+                } else if parsed.element(&parsed.reads[*other as usize], position) != element {
+                    odd.push(DirectAnomaly::Incompatible { read: at, longest: *other, place: position });
                     self.unclear[read.key as usize] = true;
                     break;
                 }
@@ -111,11 +111,11 @@ impl Lists {
         self.gaps = self.pieces.iter().filter_map(has_gaps).collect();
     }
 
-    /// The index of a read that covers position `place` of the list `key`, or [`NONE`]. If no read of it is abbreviated, that
+    /// The index of a read that covers `position` of the list `key`, or [`NONE`]. If no read of it is abbreviated, that
     /// is its longest read, whatever the position.
-    pub(crate) fn shown_by(&self, key: u32, place: u32) -> u32 {
+    pub(crate) fn shown_by(&self, key: u32, position: u32) -> u32 {
         match self.pieces.get(&key) {
-            Some(pieces) => pieces.get(place as usize).copied().unwrap_or(NONE),
+            Some(pieces) => pieces.get(position as usize).copied().unwrap_or(NONE),
             None => self.longest[key as usize],
         }
     }
@@ -130,24 +130,24 @@ impl Lists {
         // In an online check, elements without a known writer may come from dropped transactions. They are not phantoms
         // as long as no element that was certainly appended later precedes them.
         let mut is_past = parsed.past.until.is_some();
-        for place in 0..parsed.reads[longest as usize].length() as u32 {
-            let read = self.shown_by(key, place);
+        for position in 0..parsed.reads[longest as usize].length() as u32 {
+            let read = self.shown_by(key, position);
             if read == NONE {
                 self.order.push(NONE);
                 continue;
             }
-            let write = parsed.writer(key, parsed.element(&parsed.reads[read as usize], place));
+            let write = parsed.writer(key, parsed.element(&parsed.reads[read as usize], position));
             match write {
                 None if is_past => {}
-                None => odd.push(DirectAnomaly::Phantom { read, place }),
-                Some(write) if self.repeated.contains(&key) => self.places[write as usize] = place,
+                None => odd.push(DirectAnomaly::Phantom { read, place: position }),
+                Some(write) if self.repeated.contains(&key) => self.places[write as usize] = position,
                 Some(write) if self.places[write as usize] != NONE => {
-                    odd.push(self.duplicate(key, write, read, place));
+                    odd.push(self.duplicate(key, write, read, position));
                     self.order.push(NONE);
                     continue;
                 }
                 Some(write) => {
-                    self.places[write as usize] = place;
+                    self.places[write as usize] = position;
                     let writer = parsed.operation(parsed.writes[write as usize].by);
                     is_past &= parsed.past.open || parsed.past.until.is_some_and(|until| writer.call < until);
                     if writer.outcome() == Outcome::Fail {
@@ -159,10 +159,10 @@ impl Lists {
         }
     }
 
-    /// The anomaly of a read that shows a write at `place` although it already has a position.
-    fn duplicate(&self, key: u32, write: u32, read: u32, place: u32) -> DirectAnomaly {
+    /// The anomaly of a read that shows a write at `position` although it already has another one.
+    fn duplicate(&self, key: u32, write: u32, read: u32, position: u32) -> DirectAnomaly {
         let first = self.places[write as usize];
-        DirectAnomaly::Duplicate { write, read, place, earlier: self.shown_by(key, first), first }
+        DirectAnomaly::Duplicate { write, read, place: position, earlier: self.shown_by(key, first), first }
     }
 
     /// Compares every read with the longest one of its key. Adds to `odd` the reads that are not a prefix of it, which leaves
@@ -176,8 +176,8 @@ impl Lists {
             let is_whole = !self.pieces.contains_key(&read.key);
             let all = parsed.others(&parsed.reads[longest as usize]);
             if is_whole && seen != &all[..seen.len()] {
-                let place = seen.iter().zip(all).take_while(|(one, other)| one == other).count() as u32;
-                odd.push(DirectAnomaly::Incompatible { read: at, longest, place });
+                let position = seen.iter().zip(all).take_while(|(one, other)| one == other).count() as u32;
+                odd.push(DirectAnomaly::Incompatible { read: at, longest, place: position });
                 self.unclear[read.key as usize] = true;
                 continue;
             }
@@ -208,11 +208,11 @@ impl Lists {
         let own = own.zip(read.length() as u32..);
         // Skip own appends that do not match the element at their position: a lost append may have been removed from
         // the history.
-        for ((_, write), place) in
-            own.filter(|&((write, _), place)| parsed.element(read, place) == write.value)
+        for ((_, write), position) in
+            own.filter(|&((write, _), position)| parsed.element(read, position) == write.value)
         {
             if self.places[write as usize] < read.length() as u32 && !self.repeated.contains(&read.key) {
-                odd.push(self.duplicate(read.key, write, at, place));
+                odd.push(self.duplicate(read.key, write, at, position));
                 self.unclear[read.key as usize] = true;
                 return;
             }
@@ -223,19 +223,19 @@ impl Lists {
     /// order, and those that their own transaction read before making them.
     fn own_orders(&mut self, parsed: &ParsedHistory<'_>, odd: &mut Vec<DirectAnomaly>) {
         for (write, at) in parsed.writes.iter().zip(0_u32..) {
-            let place = self.places[at as usize];
-            if place == NONE || self.unclear[write.key as usize] {
+            let position = self.places[at as usize];
+            if position == NONE || self.unclear[write.key as usize] {
                 continue;
             }
             if write.before != NONE
-                && self.places[write.before as usize] > place
+                && self.places[write.before as usize] > position
                 && !self.may_be_unseen(write.key, write.before)
             {
-                odd.push(DirectAnomaly::Reordered { write: at, read: self.shown_by(write.key, place) });
+                odd.push(DirectAnomaly::Reordered { write: at, read: self.shown_by(write.key, position) });
                 self.unclear[write.key as usize] = true;
             }
             let was_read =
-                write.after != NONE && parsed.reads[write.after as usize].length() > place as usize;
+                write.after != NONE && parsed.reads[write.after as usize].length() > position as usize;
             if was_read {
                 odd.push(DirectAnomaly::Future { read: write.after, write: at });
             }
@@ -269,10 +269,10 @@ impl Lists {
     }
 
     /// The write at a position among a key's versions, if a read shows it.
-    pub(crate) fn write_at(&self, key: u32, place: usize) -> Option<u32> {
+    pub(crate) fn write_at(&self, key: u32, position: usize) -> Option<u32> {
         let versions =
             &self.order[self.starts[key as usize] as usize..self.starts[key as usize + 1] as usize];
-        versions.get(place).copied().filter(|&write| write != NONE)
+        versions.get(position).copied().filter(|&write| write != NONE)
     }
 
     /// Whether a key has a version order.
