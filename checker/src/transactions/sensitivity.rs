@@ -77,7 +77,7 @@ pub(crate) fn measure(
             }
         }
         let asked = elements(operation.argument());
-        for (step, (_, list, seen)) in steps(operation).enumerate().filter(|(_, (act, ..))| *act == "r") {
+        for (step, (_, list, seen)) in steps(operation).enumerate().filter(|(_, (act, ..))| is_read(act)) {
             let is_check = asked.get(step).is_some_and(|asked| !asked[2].is_null());
             let changed = asked.iter().find(|asked| asked[0] == "append").map(|asked| &asked[1]);
             match (elements(seen), changed) {
@@ -108,6 +108,11 @@ fn is_read(act: &str) -> bool {
     matches!(act, "r" | "read")
 }
 
+/// The value in a step that reads. `None` for a write, and for a read of the short form `["r", key]`.
+fn value_read(step: &mut Value) -> Option<&mut Value> {
+    if step[0].as_str().is_some_and(is_read) { step.get_mut(2) } else { None }
+}
+
 /// Whether a write may still have been in progress when another transaction began.
 fn is_amid(write: &Operation<'_>, other: &Operation<'_>) -> bool {
     write.outcome() != Outcome::Ok || write.ret.is_none_or(|ret| ret > other.call)
@@ -131,7 +136,7 @@ fn torn<'h>(
     appended: &FxHashMap<(&Value, &Value), usize>,
 ) -> Option<(&'h Value, &'h Value, &'h Value)> {
     let last = |(act, list, value): (&str, &'h Value, &'h Value)| {
-        let element = elements(value).last().filter(|_| act == "r")?;
+        let element = elements(value).last().filter(|_| is_read(act))?;
         Some((list, element, *appended.get(&(list, element))?))
     };
     let ends: Vec<_> = steps(read).filter_map(last).collect();
@@ -163,8 +168,9 @@ fn copy(
         // Only `check-ignored` mutates conditions. The other kinds mutate plain reads.
         let is_answer = |at: usize| asked.get(at).is_none_or(|asked| asked[2].is_null());
         let steps = steps.filter(|(at, _)| is_answer(*at) != (fault.kind == CHECK_IGNORED));
-        for (_, step) in steps.filter(|(_, step)| is_wrong && step[0] == "r" && step[1] == *fault.list) {
-            break_list(&mut step[2], fault);
+        let of_faulty_list = steps.map(|(_, step)| step).filter(|step| is_wrong && step[1] == *fault.list);
+        for seen in of_faulty_list.filter_map(value_read) {
+            break_list(seen, fault);
         }
     });
     keep(&mut events, wrong.index, |list| list == fault.list || list == fault.other);
@@ -178,8 +184,7 @@ fn keep(events: &mut [Event], wrong: u64, is_kept: impl Fn(&Value) -> bool) {
         let Some(steps) = event.value.as_array_mut() else { continue };
         steps.retain(|step| is_kept(&step[1]));
         if event.index == wrong {
-            let reads = steps.iter_mut().filter(|step| step[0].as_str().is_some_and(is_read));
-            reads.for_each(|step| step[2] = Value::Null);
+            steps.iter_mut().filter_map(value_read).for_each(|expected| *expected = Value::Null);
         }
     }
 }
@@ -215,23 +220,30 @@ mod tests {
     use crate::history::HistoryBuilder;
 
     #[test]
-    fn what_somebody_reads_afterwards_would_have_shown() {
-        let read = json!([["r", "x", [1]], ["r", "y", [2]]]);
-        let events = HistoryBuilder::new()
-            .invoke(0, "txn", json!([["append", "x", 1], ["append", "y", 2]]))
-            .ok(0, json!([["append", "x", 1], ["append", "y", 2]]))
-            .invoke(1, "txn", json!([["r", "x", null], ["r", "y", null]]))
-            .ok(1, read)
-            .invoke(0, "txn", json!([["append", "x", 3]]))
-            .ok(0, json!([["append", "x", 3]]))
-            .events();
-        let history = History::new(&events).unwrap();
-        let check = Isolation::new(Objects::Lists, find("dynamodb-region").unwrap());
-        let measured = check.sensitivity(&history, &SensitivityPlan::new(1)).unwrap();
-        let of = |kind: &str| (measured.kinds[kind].injected, measured.kinds[kind].refuted);
-        assert_eq!(
-            (of("lost-write"), of("duplicate-element"), of("fractured-read")),
-            ((3, 2), (3, 2), (1, 1))
-        );
+    fn a_later_read_detects_mutations_however_it_is_spelled() {
+        let requests = [
+            ("r", json!([["r", "x", null], ["r", "y", null]])),
+            ("r", json!([["r", "x"], ["r", "y"]])),
+            ("read", json!([["read", "x", null], ["read", "y", null]])),
+        ];
+        for (act, request) in requests {
+            let events = HistoryBuilder::new()
+                .invoke(0, "txn", json!([["append", "x", 1], ["append", "y", 2]]))
+                .ok(0, json!([["append", "x", 1], ["append", "y", 2]]))
+                .invoke(1, "txn", request.clone())
+                .ok(1, json!([[act, "x", [1]], [act, "y", [2]]]))
+                .invoke(0, "txn", json!([["append", "x", 3]]))
+                .ok(0, json!([["append", "x", 3]]))
+                .events();
+            let history = History::new(&events).unwrap();
+            let check = Isolation::new(Objects::Lists, find("dynamodb-region").unwrap());
+            let measured = check.sensitivity(&history, &SensitivityPlan::new(1)).unwrap();
+            let of = |kind: &str| (measured.kinds[kind].injected, measured.kinds[kind].refuted);
+            assert_eq!(
+                (of("lost-write"), of("duplicate-element"), of("fractured-read")),
+                ((3, 2), (3, 2), (1, 1)),
+                "{request}"
+            );
+        }
     }
 }

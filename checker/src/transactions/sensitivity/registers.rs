@@ -16,7 +16,7 @@ use rustc_hash::FxHashMap;
 use serde_json::Value;
 
 use super::super::Isolation;
-use super::{CHECK_IGNORED, LONG_FORK, is_amid, is_read, keep, steps};
+use super::{CHECK_IGNORED, LONG_FORK, is_amid, is_read, keep, steps, value_read};
 use crate::anomaly::{FRACTURED_READ, LOST_UPDATE, STALE_READ};
 use crate::history::{Event, Operation, Outcome};
 use crate::linearizability::mutants::{Candidates, copied};
@@ -151,10 +151,10 @@ impl<'h> Registers<'h> {
         let concerned = concerned.iter().map(|&at| &operations[at]);
         let mut events = copied(concerned, |operation, completion| {
             let steps = completion.value.as_array_mut().into_iter().flatten();
-            for step in steps.filter(|step| operation.index == wrong && step[0].as_str().is_some_and(is_read))
-            {
-                if let Some((_, wrong_value)) = fault.wrong_values.iter().find(|(key, _)| step[1] == **key) {
-                    step[2] = (*wrong_value).clone();
+            for step in steps.filter(|_| operation.index == wrong) {
+                let replacement = fault.wrong_values.iter().find(|(key, _)| step[1] == **key);
+                if let Some(((_, wrong_value), seen)) = replacement.zip(value_read(step)) {
+                    *seen = (*wrong_value).clone();
                 }
             }
         });
