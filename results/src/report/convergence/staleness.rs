@@ -88,7 +88,8 @@ impl<'a> AgeHistogram<'a> {
 fn by_age(ages: &[AgeHistogram<'_>]) -> Table {
     let rows = ages.iter().flat_map(|ages| {
         ages.buckets().map(|(from, below, reads, stale)| {
-            let time = format!("{} – {}", duration(from * 1_000), duration(below.saturating_mul(1_000)));
+            let [from, below] = [from, below].map(|us| duration(us.saturating_mul(1_000)));
+            let time = format!("{from} – {below}");
             let cells = vec![time, count(reads), count(stale), share(stale, reads)];
             TableRow { name: ages.kind.to_owned(), cells, bad: false }
         })
