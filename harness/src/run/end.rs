@@ -175,13 +175,10 @@ impl Ending {
             starts.clone().min().zip(starts.max())
         };
         let is_loss = |finding: &&Finding| finding.names().any(|name| name.starts_with("lost-"));
-        // A loss that had shown before the restart has another cause.
-        let first_loss =
-            evaluation.findings().filter(is_loss).filter_map(period).min_by_key(|(_, last)| *last);
-        let spans_restart = first_loss.is_some_and(|(first, last)| first < restart_ns && restart_ns < last);
+        let losses = evaluation.findings().filter(is_loss).filter_map(period);
         let has_served_since = operations.iter().any(|op| op.start_ns() > restart_ns && op.is_served());
         let has_stayed_down = !self.run.end.not_recovered.is_empty() && !has_served_since;
-        spans_restart || has_stayed_down
+        first_loss_spans(losses, restart_ns) || has_stayed_down
     }
 
     /// An error message that reports a bug in growler, if `--fail-fast` raised an alarm and the checks do not confirm it.
@@ -399,8 +396,26 @@ fn step_summary() -> Option<PathBuf> {
     std::env::var_os("GITHUB_STEP_SUMMARY").map(PathBuf::from)
 }
 
+/// Whether the loss that showed first began before a restart and showed after it. A loss that had shown before the restart has
+/// another cause. Each of `losses` has the start times of a finding's first and last operation.
+fn first_loss_spans(losses: impl Iterator<Item = (u64, u64)>, restart_ns: u64) -> bool {
+    let first_loss = losses.min_by_key(|(_, last)| *last);
+    first_loss.is_some_and(|(first, last)| first < restart_ns && restart_ns < last)
+}
+
 #[cfg(test)]
 mod tests {
+    use super::first_loss_spans;
+
+    #[test]
+    fn a_restart_is_blamed_only_for_the_first_loss() {
+        let is_blamed = |losses: &[(u64, u64)]| first_loss_spans(losses.iter().copied(), 5);
+        assert!(is_blamed(&[(6, 9), (4, 7)]));
+        assert!(!is_blamed(&[(4, 7), (1, 2)]));
+        assert!(!is_blamed(&[(6, 9)]));
+        assert!(!is_blamed(&[]));
+    }
+
     #[test]
     fn results_know_the_nemesis_words_for_a_fault_that_was_not_reached() {
         assert_eq!(growler_results::plan::NOT_REACHED, growler_nemesis::NOT_REACHED);
