@@ -76,6 +76,9 @@ impl Run {
         let (flow, nemesis) = self.main_phase(scene, &tasks, plan, flow).await;
         let load_end = Time::from_ns(self.clock.now_ns());
         let flow = self.recover(scene, &mut tasks, nemesis, flow).await;
+        if let Break(reason) = flow {
+            tracing::debug!("the run is cut short: {reason:?}");
+        }
         self.final_reads(scene, &mut tasks, load_end, flow).await;
         self.stop_load(tasks).await;
         Ok(())
