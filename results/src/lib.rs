@@ -23,8 +23,8 @@
 //! [`summary`]) are derived from its files. [`formats`] converts other tools' histories, and [`suite`], [`audit`] and
 //! [`comparison`] cover several runs.
 //!
-//! Files are appended to or replaced atomically, never edited in place, so recorded data is not lost. Derived output
-//! depends only on the files: the same run gives the same bytes.
+//! Files are appended to or replaced atomically, so recorded data is not lost. Only a provisional line of the history is
+//! overwritten. Derived output depends only on the files: the same run gives the same bytes.
 
 mod analysis;
 mod app;
