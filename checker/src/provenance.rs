@@ -138,7 +138,7 @@ fn counters(report: &mut Report<'_, '_>) {
         let (added, end) = (&sums[object], answered(operation));
         if !added.explain(&Sums::default(), end, sum) {
             wrong.push(WrongSum {
-                place: positions.len() - 1,
+                position: positions.len() - 1,
                 sum,
                 expected: added.bounds(end),
                 rule: Rule::Origin,
@@ -149,13 +149,13 @@ fn counters(report: &mut Report<'_, '_>) {
         let own: Vec<Operation<'_>> = positions.iter().map(|&position| operations[position]).collect();
         let mut namer = Namer::new(&own);
         for &wrong in wrong {
-            let (read, (min, max)) = (Op::from(&own[wrong.place]), wrong.expected);
+            let (read, (min, max)) = (Op::from(&own[wrong.position]), wrong.expected);
             let [observed, min, max] = [wrong.sum, min, max].map(number);
             let cause =
                 namer.cause(wrong, |cause| ObjectFacts::ImpossibleSum { read, observed, min, max, cause });
             report.add(Cause {
                 culprit: positions[cause.culprit],
-                responses: vec![positions[wrong.place]],
+                responses: vec![positions[wrong.position]],
                 ..cause
             });
         }

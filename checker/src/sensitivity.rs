@@ -276,7 +276,7 @@ mod tests {
     }
 
     #[test]
-    fn the_interval_is_wilsons_and_exact_where_every_place_was_tried() {
+    fn the_interval_is_wilsons_and_exact_where_every_site_was_tried() {
         let tally = |sites, injected, refuted| Tally { places: sites, injected, refuted, ..Tally::default() };
         for (n, found) in [(400, 300), (20, 20), (20, 0), (33, 1)] {
             let measured = tally(9_000, n, found);

@@ -178,7 +178,7 @@ mod tests {
     }
 
     #[test]
-    fn a_number_and_none_take_four_bytes_and_stand_for_one_place() {
+    fn a_number_and_none_take_four_bytes_and_stand_for_one_index() {
         assert_eq!((size_of::<Thing>(), size_of::<Option<Thing>>()), (4, 4));
         for index in [0, 1, 7, u32::MAX as usize - 2] {
             assert_eq!(Thing::new(index).index(), index);

@@ -119,7 +119,7 @@ pub(super) fn measure(
             pick(&subject, scope, changes, plan, &mut Rng::new(plan.seed, number as u64));
         picked.index_sort_by_key(|change| subject.position(change));
         let name = format!("{}{}", kind.name(), if amid { AMID_WRITES } else { "" });
-        sampling::Sampled { name, places: sites, picked }
+        sampling::Sampled { name, site_count: sites, picked }
     };
     let calm = kinds.iter().map(|&kind| (kind, false));
     let amid = kinds.iter().filter(|kind| kind.may_be_amid()).map(|&kind| (kind, true));

@@ -156,7 +156,7 @@ impl Findings<'_> {
         anomaly: &Anomaly,
         dropped: &Excluded,
     ) -> Result<(), CertificateFault> {
-        let members = places(self.all, object, &anomaly.ops)?;
+        let members = member_positions(self.all, object, &anomaly.ops)?;
         let claim = Claim { object, anomaly, dropped };
         match self.model {
             "register" | "cas-register" => of_register(object, &members, anomaly.irreducible, STEPS).1,
@@ -234,7 +234,7 @@ pub fn verify_with<M: Model>(
 
 /// The positions in `object`, the operations of one key, of the operations with the invocation indexes `members`. Fails if
 /// `members` is empty, repeats an index, or names an operation outside `object`.
-fn places(
+fn member_positions(
     all: &[Operation<'_>],
     object: &[Operation<'_>],
     members: &[u64],

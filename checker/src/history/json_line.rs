@@ -315,7 +315,7 @@ mod tests {
     }
 
     #[test]
-    fn every_field_comes_back_and_in_the_same_place() {
+    fn every_field_comes_back_and_in_the_same_position() {
         let whole = concat!(
             r#"{"index":7,"time":9,"process":3,"client":1,"type":"fail","f":"cas","key":"k7","value":[1,null],"#,
             r#""observed":null,"error":["condition-failed",1.5],"consistency":"eventual","via":"get","#,

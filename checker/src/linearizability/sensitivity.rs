@@ -51,7 +51,7 @@ struct Subject<'o, 'h> {
     engine: Engine,
     linearization: Linearization,
     /// Positions in the linearization, by kind of fault.
-    places: [Vec<Position>; FaultKind::COUNT],
+    sites: [Vec<Position>; FaultKind::COUNT],
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -59,7 +59,7 @@ struct SelectedFault {
     subject: usize,
     kind: FaultKind,
     /// Its position in the linearization.
-    place: Position,
+    position: Position,
     /// Its index among all candidates of its kind, which selects its random stream.
     number: u64,
 }
@@ -85,11 +85,11 @@ pub(crate) fn measure(
     }
 
     let mut kinds = FaultKind::all().map(|kind| {
-        let candidates = subjects.iter().map(|subject| subject.places[kind.number()].len() as u64).sum();
-        sampling::Sampled { name: kind.name(), places: candidates, picked: Vec::new() }
+        let candidates = subjects.iter().map(|subject| subject.sites[kind.number()].len() as u64).sum();
+        sampling::Sampled { name: kind.name(), site_count: candidates, picked: Vec::new() }
     });
     let mut picks = affordable(&subjects, plan);
-    picks.index_sort_by_key(|pick| subjects[pick.subject].linearization.moments[pick.place.index()]);
+    picks.index_sort_by_key(|pick| subjects[pick.subject].linearization.moments[pick.position.index()]);
     for pick in picks {
         kinds[pick.kind.number()].picked.push(pick);
     }
@@ -114,19 +114,14 @@ fn picks(subjects: &[Subject<'_, '_>], count: u64, seed: u64) -> Vec<SelectedFau
     let mut picks = Vec::new();
     for kind in FaultKind::all() {
         let mut rng = Rng::new(seed, kind.number() as u64);
-        let total: u64 = subjects.iter().map(|subject| subject.places[kind.number()].len() as u64).sum();
+        let total: u64 = subjects.iter().map(|subject| subject.sites[kind.number()].len() as u64).sum();
         let mut numbers = rng.one_of_each_stratum(total, count).peekable();
         let mut passed = 0;
         for (at, subject) in subjects.iter().enumerate() {
-            let positions = &subject.places[kind.number()];
+            let positions = &subject.sites[kind.number()];
             for (number, &position) in (passed..).zip(positions) {
                 let is_wanted = numbers.next_if_eq(&number).is_some();
-                picks.extend(is_wanted.then_some(SelectedFault {
-                    subject: at,
-                    kind,
-                    place: position,
-                    number,
-                }));
+                picks.extend(is_wanted.then_some(SelectedFault { subject: at, kind, position, number }));
             }
             passed += positions.len() as u64;
         }
@@ -141,14 +136,14 @@ impl<'o, 'h> Subject<'o, 'h> {
         let linearization = Linearization::new(&object.entries, whole.solve(engine, limits).order?);
         let writes = mutations::writes(&object.entries);
         let positions =
-            FaultKind::all().map(|kind| mutations::places(&object.entries, &writes, &linearization, kind));
-        Some(Self { object, whole, engine, linearization, places: positions })
+            FaultKind::all().map(|kind| mutations::sites(&object.entries, &writes, &linearization, kind));
+        Some(Self { object, whole, engine, linearization, sites: positions })
     }
 
     fn skip_write_only_periods(&mut self, history: &History<'_>) {
         let operation_at =
             |position: &Position| self.object.operation(self.linearization.order[position.index()].index());
-        for positions in &mut self.places {
+        for positions in &mut self.sites {
             positions.retain(|position| !history.is_in_write_only_period(operation_at(position)));
         }
     }
@@ -156,7 +151,7 @@ impl<'o, 'h> Subject<'o, 'h> {
     /// Removes the `stale-read` positions of operations that were called while the item was expired. A server may show an
     /// expired item for any length of time, so a read that misses an expiry is not stale.
     fn skip_reads_of_expired_items(&mut self) {
-        let Self { object, linearization, places: positions, .. } = self;
+        let Self { object, linearization, sites: positions, .. } = self;
         let entry_at = |position: Position| linearization.order[position.index()].index();
         let follows_expiry = |position: &Position| {
             let last_write = linearization.last_write_before(object.entries[entry_at(*position)].call);
@@ -175,7 +170,7 @@ impl<'o, 'h> Subject<'o, 'h> {
             &self.linearization,
             images,
             pick.kind.fault,
-            pick.place.index(),
+            pick.position.index(),
             &mut rng,
         );
         verdict::of(self, &mutation)

@@ -218,7 +218,7 @@ mod tests {
     }
 
     #[test]
-    fn what_cannot_be_told_is_asked_for() {
+    fn what_cannot_be_inferred_is_asked_for() {
         assert_eq!(infer_model(&[]), Err(InferError::Empty));
         let adds = HistoryBuilder::new().invoke(0, "add", 1).invoke(1, "read", ()).events();
         let message = infer_model(&adds).unwrap_err().to_string();

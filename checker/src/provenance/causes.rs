@@ -99,12 +99,12 @@ impl Cause<'_> {
 #[derive(Debug, Default)]
 pub(crate) struct Causes<'h> {
     all: Vec<Cause<'h>>,
-    places: FxHashMap<(&'static str, usize), usize>,
+    indexes: FxHashMap<(&'static str, usize), usize>,
 }
 
 impl<'h> Causes<'h> {
     pub(crate) fn add(&mut self, cause: Cause<'h>) {
-        match self.places.entry((cause.name, cause.culprit)) {
+        match self.indexes.entry((cause.name, cause.culprit)) {
             Entry::Occupied(entry) => {
                 let known = &mut self.all[*entry.get()];
                 known.responses.extend(cause.responses);

@@ -21,7 +21,7 @@ use crate::verdict::stats::Stat;
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Shown<'h> {
     /// The position of the operation.
-    pub(super) place: OpId,
+    pub(super) position: OpId,
     pub(super) facet: Facet,
     /// The part of the object, where it has parts.
     pub(super) part: Option<&'h Value>,
@@ -83,7 +83,7 @@ impl<'o, 'h> Report<'o, 'h> {
     /// future read if `later` is a write of it invoked after the response, else as a phantom. A value that only a successful
     /// condition required is reported as `CONDITION_ACCEPTED`, unless a failed write may have made the condition true.
     pub(super) fn unwritten(&mut self, shown: Shown<'h>, failed: Option<OpId>, later: Option<OpId>) {
-        let (position, operation) = (shown.place.index(), &self.operations[shown.place.index()]);
+        let (position, operation) = (shown.position.index(), &self.operations[shown.position.index()]);
         let role = match (shown.facet, self.kind) {
             (Facet::Read, ObjectKind::Elements | ObjectKind::Queue) => Role::Element,
             (Facet::Read, _) => Role::Value,
@@ -168,14 +168,15 @@ impl<'o, 'h> Report<'o, 'h> {
             let value = read.result().cloned().unwrap_or_default();
             Versioned { read: read.into(), value, version: version.unwrap_or_default() }
         };
-        let observed = versioned(claim.place);
+        let observed = versioned(claim.position);
         let facts = match against.map(versioned) {
             Some(earlier) => ProvenanceFacts::ConflictingVersions { earlier, observed },
             None => ProvenanceFacts::ForeignVersion { observed },
         };
         let read = |position: OpId| &self.operations[position.index()];
-        let proof = against.into_iter().chain([claim.place]).map(|position| read(position).index).collect();
-        let key = read(claim.place).key();
+        let proof =
+            against.into_iter().chain([claim.position]).map(|position| read(position).index).collect();
+        let key = read(claim.position).key();
         self.findings.add_with(WRONG_VERSION, || Finding::new(WRONG_VERSION, key, proof, facts));
     }
 }

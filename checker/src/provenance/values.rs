@@ -104,7 +104,7 @@ impl<'h> Notes<'h> {
             let item = item((part, value));
             // Nearly every value comes from an earlier invocation, and need not be kept for later.
             match sources.of(item).filter(|&source| source < position) {
-                None => claims.push(Claim::Value(item, Shown { place: position, facet, part, value })),
+                None => claims.push(Claim::Value(item, Shown { position, facet, part, value })),
                 source => {
                     report.count();
                     if *kind == ObjectKind::Register && facet == Facet::Read {
@@ -122,10 +122,10 @@ impl<'h> Notes<'h> {
     /// unexplained value is added to `report`; an explained register read is passed on to the check of versions.
     fn look(&mut self, report: &mut Report<'_, 'h>, item: Item<'h>, shown: Shown<'h>) -> bool {
         let operations = report.operations;
-        let end = || answered(&operations[shown.place.index()]);
+        let end = || answered(&operations[shown.position.index()]);
         // A write invoked before the read precedes the response, so its moment need not be loaded.
         let in_time =
-            |source: OpId| source < shown.place || Moment::of(operations[source.index()].call) < end();
+            |source: OpId| source < shown.position || Moment::of(operations[source.index()].call) < end();
         let source = self.sources.of(item);
         // A register is initially absent, and an unknown token may be any token.
         let is_explained = source.is_some_and(in_time)
@@ -140,7 +140,7 @@ impl<'h> Notes<'h> {
             let failed = self.sources.failed(item).filter(|&failed| in_time(failed));
             report.unwritten(shown, failed, source);
         } else if self.kind == ObjectKind::Register && shown.facet == Facet::Read {
-            self.versions.look(item, shown.place, source);
+            self.versions.look(item, shown.position, source);
         }
         is_explained
     }
@@ -164,7 +164,7 @@ impl<'h> Notes<'h> {
         let same = last.items.iter().zip(elements).take_while(|&(&one, other)| one == item(other)).count();
         let mut is_explained = true;
         for value in &elements[same..] {
-            let shown = Shown { place: position, facet: Facet::Read, part: None, value };
+            let shown = Shown { position, facet: Facet::Read, part: None, value };
             is_explained &= self.look(report, item(value), shown);
         }
         if is_explained {

@@ -119,7 +119,7 @@ fn is_dot(text: &str) -> bool {
 #[derive(Debug, Clone, Copy)]
 pub(super) struct VersionedRead<'h> {
     /// The position of the operation.
-    pub(super) place: OpId,
+    pub(super) position: OpId,
     /// The value that it returned.
     pub(super) item: Item<'h>,
 }
@@ -171,7 +171,7 @@ impl<'h> Versions<'h> {
         let among = |own: &str| beside.text().is_some_and(|text| text.split('|').any(|dot| dot == own));
         let is_own = beside == own || own.text().is_some_and(among);
         if *beside != ReportedVersion::Nothing && !is_own {
-            self.claims.push(VersionedRead { place: position, item });
+            self.claims.push(VersionedRead { position, item });
         }
     }
 
@@ -183,11 +183,11 @@ impl<'h> Versions<'h> {
             return Vec::new();
         }
         let known = Known::new(&reported, &writes, &claims, operations);
-        let end = |claim: &VersionedRead<'h>| Moment::or_end(operations[claim.place.index()].ret);
+        let end = |claim: &VersionedRead<'h>| Moment::or_end(operations[claim.position.index()].ret);
         claims.index_sort_by_key(end);
         let mut seen = Seen::default();
         let judged = claims.into_iter().filter_map(|claim| {
-            let marks = reported[claim.place].marks()?;
+            let marks = reported[claim.position].marks()?;
             if !known.fits(&claim, &marks, end(&claim)) {
                 return Some(WrongVersion { claim, against: None });
             }
@@ -233,7 +233,7 @@ impl<'h> Known<'h> {
         operations: &[Operation<'h>],
     ) -> Self {
         let mut known = Self::default();
-        for &VersionedRead { place: position, item } in claims {
+        for &VersionedRead { position, item } in claims {
             let nobody = Writers { nameless: [Moment::END; SORTS], count: 0 };
             known.writers.insert(item, nobody);
             let marks = reported[position].marks().into_iter().flatten();
@@ -328,7 +328,7 @@ impl<'h> Seen<'h> {
         claim: &VersionedRead<'h>,
         marks: &[VersionId<'h>],
     ) -> Option<OpId> {
-        let &VersionedRead { item, place: position } = claim;
+        let &VersionedRead { item, position } = claim;
         let object = item.object();
         let single = match marks {
             &[mark] if known.is_unique(object, mark) && !known.is_owned(object, mark) => Some(mark),

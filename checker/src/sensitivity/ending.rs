@@ -31,7 +31,7 @@ pub fn without_end(kind: &str) -> &str {
 /// Adjusts the `-at-end` tallies of `part`, one of several consecutive parts of a run. Unless it is the last part, they are
 /// removed. In the last part, a kind without one gets a copy of its whole tally, if the kind counts towards the run's
 /// sensitivity and at least `LEAST` faults were tried.
-pub(crate) fn place_in_run(part: &mut Sensitivity, is_last: bool) {
+pub(crate) fn adjust_end_tallies(part: &mut Sensitivity, is_last: bool) {
     if !is_last {
         part.kinds.retain(|kind, _| !kind.ends_with(AT_END));
         return;

@@ -33,13 +33,13 @@ impl Rng {
 
     /// A random index into a list of this length, which must not be 0.
     #[expect(clippy::cast_possible_truncation, reason = "what is below a usize is one")]
-    pub(crate) fn place(&mut self, length: usize) -> usize {
+    pub(crate) fn index(&mut self, length: usize) -> usize {
         self.below(length as u64) as usize
     }
 
     pub(crate) fn shuffle<T>(&mut self, items: &mut [T]) {
         for last in (1..items.len()).rev() {
-            items.swap(last, self.place(last + 1));
+            items.swap(last, self.index(last + 1));
         }
     }
 

@@ -20,7 +20,7 @@ use crate::collections::parallel::in_parallel;
 /// One kind of fault: its number of sites, and the sites sampled.
 pub(crate) struct Sampled<T> {
     pub(crate) name: String,
-    pub(crate) places: u64,
+    pub(crate) site_count: u64,
     /// In the order of the history, so that the last ones are its end.
     pub(crate) picked: Vec<T>,
 }
@@ -37,14 +37,14 @@ impl<'p, T> Sampled<&'p T> {
         let (mut rng, count) = (Rng::new(plan.seed, stream), sites.len() as u64);
         let picks = rng.one_of_each_stratum(count, plan.injections);
         let picked = picks.filter_map(|at| sites.get(usize::try_from(at).ok()?)).collect();
-        Self { name: name.to_owned(), places: count, picked }
+        Self { name: name.to_owned(), site_count: count, picked }
     }
 }
 
 /// The sites that one tally counts.
 struct Series {
     name: String,
-    places: u64,
+    site_count: u64,
     kind: usize,
     /// Indexes into the kind's sampled sites, in the order in which they are tried.
     sites: Vec<usize>,
@@ -61,7 +61,7 @@ pub(crate) fn tallies<T: Send + Sync>(
     let mut series = Vec::new();
     let mut known = Vec::new();
     let mut sites = Vec::new();
-    for (number, Sampled { name, places: site_count, picked }) in kinds.into_iter().enumerate() {
+    for (number, Sampled { name, site_count, picked }) in kinds.into_iter().enumerate() {
         series.extend(series_of(number, &name, site_count, picked.len(), plan.seed));
         known.push(vec![OnceLock::new(); picked.len()]);
         sites.push(picked);
@@ -79,11 +79,11 @@ fn series_of(kind: usize, name: &str, site_count: u64, sampled: usize, seed: u64
 
     let end = sites_at_end(name, sampled).map(|count| Series {
         name: format!("{name}{AT_END}"),
-        places: site_count * count as u64 / sampled as u64,
+        site_count: site_count * count as u64 / sampled as u64,
         kind,
         sites: sites.iter().copied().filter(|&site| site >= sampled - count).collect(),
     });
-    std::iter::once(Series { name: name.to_owned(), places: site_count, kind, sites }).chain(end).collect()
+    std::iter::once(Series { name: name.to_owned(), site_count, kind, sites }).chain(end).collect()
 }
 
 /// Tries one site of each series in turn, until the plan says to stop, and returns the tallies by name. `outcome` takes the
@@ -105,8 +105,7 @@ fn take_turns(
         goes_on.then(|| (number, outcome(series[number].kind, series[number].sites[turn])))
     });
 
-    let empty =
-        |Series { name, places: site_count, .. }| (name, Tally { places: site_count, ..Tally::default() });
+    let empty = |Series { name, site_count, .. }| (name, Tally { places: site_count, ..Tally::default() });
     let mut tallies: Vec<_> = series.into_iter().map(empty).collect();
     for (number, outcome) in tried.into_iter().flatten() {
         tallies[number].1.count(outcome);
@@ -127,7 +126,7 @@ mod tests {
 
     /// A kind of which every second fault is found.
     fn kind(name: &str, picked: u64) -> Sampled<u64> {
-        Sampled { name: name.to_owned(), places: picked, picked: (0..picked).collect() }
+        Sampled { name: name.to_owned(), site_count: picked, picked: (0..picked).collect() }
     }
 
     fn even(fault: &u64) -> Result<(), &'static Reason> {

@@ -370,7 +370,7 @@ impl Analyzer<'_> {
             .members()
             .iter()
             .flat_map(|&member| parsed.writes_of(member))
-            .filter(|&(write, at)| lists.place(at) == observations::NONE && lists.is_clear(write.key))
+            .filter(|&(write, at)| lists.position(at) == observations::NONE && lists.is_clear(write.key))
             .map(|(write, _)| (write.key, write.by))
             .collect();
         keys.sort_unstable();

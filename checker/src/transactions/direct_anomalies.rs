@@ -22,18 +22,18 @@ pub(crate) type Cause = (Discriminant<DirectAnomaly>, u32, Atom, bool);
 pub(crate) enum DirectAnomaly {
     /// A transaction missed its own write. `at` is an index into [`ParsedHistory::odd`].
     Internal { at: u32 },
-    /// A read returned a value, or an element at `place`, that was never written.
-    Phantom { read: u32, place: u32 },
-    /// The element at `place` is also at position `first`, according to an earlier read or the same one.
-    Duplicate { write: u32, read: u32, place: u32, earlier: u32, first: u32 },
+    /// A read returned a value, or an element at `position`, that was never written.
+    Phantom { read: u32, position: u32 },
+    /// The element at `position` is also at `first`, according to an earlier read or the same one.
+    Duplicate { write: u32, read: u32, position: u32, earlier: u32, first: u32 },
     /// A read returned a write of a transaction that definitely failed.
     Aborted { read: u32, write: u32 },
     /// A read returned a write that the same writer then overwrote or appended to.
     Intermediate { read: u32, write: u32, next: u32 },
     /// A transaction read what it wrote only later.
     Future { read: u32, write: u32 },
-    /// Two reads of a list have different elements at the position `place`.
-    Incompatible { read: u32, longest: u32, place: u32 },
+    /// Two reads of a list have different elements at `position`.
+    Incompatible { read: u32, longest: u32, position: u32 },
     /// A transaction's appends appear out of order.
     Reordered { write: u32, read: u32 },
     /// Two transactions read the same version, and both overwrote it.
@@ -95,7 +95,7 @@ impl DirectAnomaly {
         let (number, value) = match self {
             Self::Internal { at } => (parsed.odd[at as usize].by, Atom::NULL),
             Self::Future { read, .. } => (read_at(read).by, Atom::NULL),
-            Self::Phantom { read, place: position } => (key(read), Self::value(parsed, read, position)),
+            Self::Phantom { read, position } => (key(read), Self::value(parsed, read, position)),
             Self::Duplicate { write, .. }
             | Self::Aborted { write, .. }
             | Self::Intermediate { write, .. }
@@ -116,7 +116,7 @@ impl DirectAnomaly {
     /// The indexes of the writes whose loss would explain this anomaly. Empty if no loss could.
     pub(crate) fn victims(self, parsed: &ParsedHistory<'_>) -> Vec<u32> {
         match self {
-            Self::Incompatible { read, longest, place: position } => {
+            Self::Incompatible { read, longest, position } => {
                 let writer = |read: u32| {
                     parsed.writer(parsed.reads[read as usize].key, Self::value(parsed, read, position))
                 };
@@ -145,10 +145,10 @@ pub(crate) fn wrong_responses(
         let (read, value, position) = match direct {
             _ if parsed.objects == Objects::Registers => continue,
             DirectAnomaly::Aborted { read, write } => (read, parsed.writes[write as usize].value, None),
-            DirectAnomaly::Phantom { read, place: position } => {
+            DirectAnomaly::Phantom { read, position } => {
                 (read, DirectAnomaly::value(parsed, read, position), None)
             }
-            DirectAnomaly::Duplicate { read, write, place: position, .. } => {
+            DirectAnomaly::Duplicate { read, write, position, .. } => {
                 (read, parsed.writes[write as usize].value, Some(position))
             }
             _ => continue,

@@ -19,7 +19,7 @@ use super::versions::Versions;
 pub(crate) struct Version {
     pub(crate) key: u32,
     /// Its position in a list, or [`NONE`] if no read reveals its order.
-    pub(crate) place: u32,
+    pub(crate) position: u32,
     /// An index into [`ParsedHistory::writes`].
     pub(crate) write: u32,
     pub(crate) writer: u32,
@@ -92,11 +92,11 @@ impl<'s> Subhistory<'s> {
             for (write, at) in parsed.writes_of(member).filter(|(write, _)| counts(write.key)) {
                 let position = match known {
                     Versions::Lists(lists) if lists.may_be_unseen(write.key, at) => continue,
-                    Versions::Lists(lists) => lists.place(at),
+                    Versions::Lists(lists) => lists.position(at),
                     Versions::Registers(_) => NONE,
                 };
                 if write.is_last || position != NONE {
-                    history.versions.push(Version { key: write.key, place: position, write: at, writer });
+                    history.versions.push(Version { key: write.key, position, write: at, writer });
                 }
             }
         }
@@ -120,7 +120,7 @@ impl<'s> Subhistory<'s> {
                 let end = (read.key, read.length() as u32);
                 let last = self
                     .versions
-                    .partition_point(|version| (version.key, version.place) < end)
+                    .partition_point(|version| (version.key, version.position) < end)
                     .checked_sub(1);
                 Some(last.filter(|&at| self.versions[at].key == read.key).map_or(NONE, |at| at as u32))
             }

@@ -71,7 +71,7 @@ impl Versions {
     pub(crate) fn shows(&self, parsed: &ParsedHistory<'_>, read: &Read, write: u32) -> Option<bool> {
         match self {
             Self::Lists(lists) if !lists.is_clear(read.key) || lists.may_be_unseen(read.key, write) => None,
-            Self::Lists(lists) => Some((lists.place(write) as usize) < read.length()),
+            Self::Lists(lists) => Some((lists.position(write) as usize) < read.length()),
             Self::Registers(registers) => match parsed.writer(read.key, read.seen) {
                 _ if read.seen.is_null() => registers.begins_empty(read.key).then_some(false),
                 Some(shown) if shown == write => Some(true),

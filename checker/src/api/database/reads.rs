@@ -252,9 +252,10 @@ impl Database {
     /// the table's other items, so that the sequence still gives the same result. `difference` replaces the mismatch's own.
     fn widen(&self, mismatch: &mut Mismatch, read: &Arc<Request>, difference: Difference) {
         mismatch.sequence.pop();
-        let written: Vec<_> = mismatch.sequence.iter().flat_map(|one| one.writes()).map(place).collect();
+        let written: Vec<_> =
+            mismatch.sequence.iter().flat_map(|one| one.writes()).map(table_and_key).collect();
         let mut others = self.restoration(read);
-        others.retain(|put| !put.writes().iter().any(|write| written.contains(&place(write))));
+        others.retain(|put| !put.writes().iter().any(|write| written.contains(&table_and_key(write))));
         others.append(&mut mismatch.sequence);
         others.push(Arc::clone(read));
         (mismatch.sequence, mismatch.difference) = (others, difference);
@@ -366,7 +367,7 @@ impl Database {
     }
 }
 
-fn place(write: &Write) -> (Text, Item) {
+fn table_and_key(write: &Write) -> (Text, Item) {
     (write.table.clone(), write.canonical_key())
 }
 

@@ -140,7 +140,7 @@ fn a_version_that_disappears_from_beside_another_is_found() {
 }
 
 #[test]
-fn where_nothing_acknowledged_is_lost_there_is_no_place_for_a_lost_write() {
+fn where_nothing_acknowledged_is_lost_there_is_no_site_for_a_lost_write() {
     let mut events = two_writes();
     assert_eq!(tally(&Convergence::new(Rules::default()), "write-lost", &events), (1, 1, 1));
     let mut writes =
@@ -193,11 +193,11 @@ fn a_history_that_fails_already_is_left_out_and_each_key_is_judged_by_itself() {
     assert_eq!([subject.of(0).len(), subject.of(1).len()], [12, 12]);
     let check = Convergence::new(Rules::default());
     assert_eq!(tally(&check, "replica-behind", &events), (4, 4, 4));
-    let place = subject.changes(0, FaultKind::ReplicaBehind, false).next().expect("a place");
-    let broken = subject.with(&place);
+    let site = subject.changes(0, FaultKind::ReplicaBehind, false).next().expect("a place");
+    let broken = subject.with(&site);
     assert_eq!(
         Subject::new(&History::new(&broken).unwrap(), Rules::default()).of(0),
-        subject.of_key_with(&place)
+        subject.of_key_with(&site)
     );
     assert_eq!(check.check(&broken, &Budget::default()).valid, Validity::Invalid);
     assert_eq!(tally(&check, "replica-behind", &broken), (2, 2, 2), "the broken key is left out");

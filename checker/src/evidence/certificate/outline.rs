@@ -23,7 +23,7 @@
 //! Example: members name 1 and 9, and non-members perform `cas` 1→2, 2→3, …, 8→9. The values 2 to 8 are one tree with root 2
 //! and foot 1, so the chain becomes two edges: from 1 to the tree, and from the tree to 9.
 //!
-//! A *node* of this graph (`place` in names) is a kept value, a tree or a pool.
+//! A *node* of this graph is a kept value, a tree or a pool.
 //!
 //! With unique values, an outline has a few nodes per member however long the history is. Only the lists of timed writes
 //! are long, and they are sorted for fast lookup.
@@ -107,7 +107,7 @@ pub(super) struct Outline {
     /// The timed writes that lead to each node.
     pub(super) families: FxHashMap<Node, Vec<WriteGroup>>,
     /// All nodes, in a fixed order.
-    pub(super) places: Vec<Node>,
+    pub(super) nodes: Vec<Node>,
 }
 
 /// The write that is left of an operation when it is weakened.
@@ -256,7 +256,7 @@ impl Forest {
     }
 
     /// The node that contains this value; none if the register can never have it.
-    fn place(&self, value: Symbol) -> Option<Node> {
+    fn node_of(&self, value: Symbol) -> Option<Node> {
         if self.kept[value as usize] {
             return Some(Node::Value(value));
         }
@@ -272,7 +272,7 @@ struct OutlineBuilder<'w> {
     /// The values whose writes keep their intervals.
     timed: &'w [bool],
     steps: FxHashMap<Node, Vec<Edge>>,
-    places: Vec<Node>,
+    nodes: Vec<Node>,
     /// The position in `steps` of the edge between two nodes.
     listed: FxHashMap<(Option<Node>, Node), usize>,
     families: FxHashMap<Node, Vec<WriteGroup>>,
@@ -288,7 +288,7 @@ impl<'w> OutlineBuilder<'w> {
             forest,
             timed,
             steps: HashMap::default(),
-            places: Vec::new(),
+            nodes: Vec::new(),
             listed: HashMap::default(),
             families: HashMap::default(),
             family_of: HashMap::default(),
@@ -302,12 +302,12 @@ impl<'w> OutlineBuilder<'w> {
     }
 
     fn add(&mut self, write: &Write) {
-        let from = match write.need.map(|need| self.forest.place(need)) {
+        let from = match write.need.map(|need| self.forest.node_of(need)) {
             Some(None) => return,
             Some(from) => from,
             None => None,
         };
-        let Some(to) = self.forest.place(write.set) else { return };
+        let Some(to) = self.forest.node_of(write.set) else { return };
         if self.timed[write.set as usize] {
             self.add_timed(write, from, to);
         } else if self.forest.kept[write.set as usize] || self.forest.root[write.set as usize] == write.set {
@@ -318,7 +318,7 @@ impl<'w> OutlineBuilder<'w> {
     fn add_step(&mut self, from: Option<Node>, to: Node, member: Option<usize>) {
         let id = self.ids;
         let steps = self.steps.entry(to).or_insert_with(|| {
-            self.places.push(to);
+            self.nodes.push(to);
             Vec::new()
         });
         if member.is_none() {
@@ -335,7 +335,7 @@ impl<'w> OutlineBuilder<'w> {
     fn add_timed(&mut self, write: &Write, from: Option<Node>, to: Node) {
         let families = self.families.entry(to).or_insert_with(|| {
             if to != Node::Value(ABSENT) && !self.steps.contains_key(&to) {
-                self.places.push(to);
+                self.nodes.push(to);
             }
             Vec::new()
         });
@@ -361,8 +361,8 @@ impl<'w> OutlineBuilder<'w> {
         for family in self.families.values_mut().flatten() {
             family.settle();
         }
-        self.places.push(Node::Value(ABSENT));
-        Outline { members, steps: self.steps, families: self.families, places: self.places }
+        self.nodes.push(Node::Value(ABSENT));
+        Outline { members, steps: self.steps, families: self.families, nodes: self.nodes }
     }
 }
 

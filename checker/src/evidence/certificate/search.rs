@@ -57,7 +57,7 @@ pub(super) fn linearizable(
     let mut search = Search { outline, weakened, steps, tried: HashSet::new() };
     // A weakened member need not be placed.
     let placed = weakened.map_or_else(Placed::default, |member| Placed::default().and(member));
-    search.complete(State { placed, place: Node::Value(ABSENT), now: 0, used: Vec::new() })
+    search.complete(State { placed, node: Node::Value(ABSENT), now: 0, used: Vec::new() })
 }
 
 /// A partial linearization, reduced to what affects its continuation.
@@ -66,7 +66,7 @@ struct State {
     /// The members in it.
     placed: Placed,
     /// The register's current state.
-    place: Node,
+    node: Node,
     /// The latest call in it.
     now: usize,
     /// The ids of the used writes, sorted, once per use.
@@ -116,10 +116,10 @@ impl Search<'_> {
                     let Some(member) = self.outline.members[at] else { continue };
                     for way in self.ways_to_meet(member, &here, deadline)?.into_iter().rev() {
                         let now = way.now.max(member.call);
-                        let node = member.set.map_or(way.place, Node::Value);
+                        let node = member.set.map_or(way.node, Node::Value);
                         open.push(Next::Here(State {
                             placed: way.placed.and(at),
-                            place: node,
+                            node,
                             now,
                             used: way.used,
                         }));
@@ -150,12 +150,12 @@ impl Search<'_> {
     /// `journey` by its deadline.
     fn ways_away(&mut self, value: Symbol, journey: &mut PathSearch<'_>) -> Result<Vec<State>, Exhausted> {
         let mut ways = Vec::new();
-        if journey.here.place != Node::Value(value) {
+        if journey.here.node != Node::Value(value) {
             ways.push(journey.here.clone());
         }
         let outline = self.outline;
-        for &node in &outline.places {
-            if node != Node::Value(value) && node != journey.here.place {
+        for &node in &outline.nodes {
+            if node != Node::Value(value) && node != journey.here.node {
                 ways.extend(self.ways(node, journey)?);
             }
         }
@@ -165,11 +165,11 @@ impl Search<'_> {
     /// The states in which the register is at `goal`, and that zero or more weak writes can reach from the start of `journey` by
     /// its deadline. If a path uses up no write that could be needed later, only its state is returned.
     fn ways(&mut self, goal: Node, journey: &mut PathSearch<'_>) -> Result<Vec<State>, Exhausted> {
-        if goal == journey.here.place
+        if goal == journey.here.node
             || (journey.through.is_empty() && self.has_spare_write(goal, journey))
-            || self.is_free(goal, journey.here.place)?
+            || self.is_free(goal, journey.here.node)?
         {
-            return Ok(vec![State { place: goal, ..journey.here.clone() }]);
+            return Ok(vec![State { node: goal, ..journey.here.clone() }]);
         }
         if journey.through.contains(&goal) {
             return Ok(Vec::new());
@@ -187,9 +187,9 @@ impl Search<'_> {
             }
             for before in self.ways_from(step.from, journey)? {
                 if self.is_plentiful(step) {
-                    ways.push(State { place: goal, ..before });
+                    ways.push(State { node: goal, ..before });
                 } else if before.uses(step.id) < step.count as usize {
-                    ways.push(State { place: goal, ..before.using(step.id) });
+                    ways.push(State { node: goal, ..before.using(step.id) });
                 }
             }
         }
@@ -244,7 +244,7 @@ impl Search<'_> {
             if write.is_alone {
                 soonest = now;
             }
-            ways.push(State { now, place: goal, ..before.clone().using(write.unit) });
+            ways.push(State { now, node: goal, ..before.clone().using(write.unit) });
         }
         Ok(())
     }

@@ -19,7 +19,7 @@ fn verdict(events: &[Event], ops: &[u64]) -> Result<(), CertificateFault> {
 /// The steps that a certificate takes, which must be right.
 fn steps(events: &[Event], ops: &[u64]) -> u64 {
     let operations = pair(events).unwrap();
-    let members = places(&operations, &operations, ops).unwrap();
+    let members = member_positions(&operations, &operations, ops).unwrap();
     let (left, verdict) = of_register(&operations, &members, true, STEPS);
     assert_eq!(verdict, Ok(()), "{ops:?}");
     STEPS - left
@@ -88,7 +88,7 @@ fn a_stale_read_is_proven_by_three_operations() {
 }
 
 #[test]
-fn what_is_no_certificate_is_told() {
+fn what_is_no_certificate_is_reported() {
     let events = HistoryBuilder::new().on("a").write(0, 1).on("b").write(1, 2).read(1, 1).events();
     let of = |key: &str, ops: &[u64]| {
         verify(&events, "register", &Anomaly { key: Some(key.into()), ..anomaly(ops) })

@@ -24,7 +24,7 @@ pub(super) struct TransactionIndex<'a, 'h> {
     /// The writers of each value of each key.
     writers: OnceCell<HashMap<(&'h Value, &'h Value), Vec<usize>>>,
     /// The element positions of each list of which some read returns only the tail.
-    places: OnceCell<HashMap<&'h Value, ListPositions<'h>>>,
+    list_positions: OnceCell<HashMap<&'h Value, ListPositions<'h>>>,
 }
 
 /// The positions of a list's elements, collected from all reads.
@@ -153,7 +153,7 @@ pub(super) fn precedes(one: &Operation<'_>, other: &Operation<'_>) -> bool {
 
 impl<'a, 'h> TransactionIndex<'a, 'h> {
     pub(super) fn new(operations: &'a [Operation<'h>]) -> Self {
-        Self { operations, writers: OnceCell::new(), places: OnceCell::new() }
+        Self { operations, writers: OnceCell::new(), list_positions: OnceCell::new() }
     }
 
     pub(super) fn find(&self, index: u64) -> Result<&Operation<'h>, CertificateFault> {
@@ -181,8 +181,8 @@ impl<'a, 'h> TransactionIndex<'a, 'h> {
     }
 
     /// The positions of the elements of the list at `key`, as committed reads show them. `None` if every read returns it whole.
-    fn places(&self, key: &Value) -> Option<&ListPositions<'h>> {
-        let by_key = self.places.get_or_init(|| {
+    fn list_positions(&self, key: &Value) -> Option<&ListPositions<'h>> {
+        let by_key = self.list_positions.get_or_init(|| {
             let mut by_key: HashMap<&Value, ListPositions<'_>> = HashMap::new();
             for (key, seen, _) in self.operations.iter().flat_map(answers) {
                 if part(seen).is_some_and(|(skipped, _)| skipped > 0) {
@@ -223,7 +223,7 @@ impl<'a, 'h> TransactionIndex<'a, 'h> {
     /// The lowest position at which any read of `key` shows `value`, for use with a read that returns the tail `shown` after
     /// `skipped` elements. `None` if that read skips nothing, no read shows the value, or its list has another element there.
     fn elsewhere(&self, key: &Value, skipped: usize, shown: &[Value], value: &Value) -> Option<usize> {
-        let positions = self.places(key).filter(|_| skipped > 0)?;
+        let positions = self.list_positions(key).filter(|_| skipped > 0)?;
         let position = *positions.of.get(value)?;
         if position >= skipped + shown.len() || !positions.disputed.contains(&position) {
             return Some(position);
@@ -239,7 +239,7 @@ impl<'a, 'h> TransactionIndex<'a, 'h> {
         if shown.contains(value) || skipped == 0 {
             return Some(shown.contains(value));
         }
-        let positions = self.places(key)?;
+        let positions = self.list_positions(key)?;
         match positions.of.get(value) {
             Some(_) => {
                 Some(self.elsewhere(key, skipped, shown, value).is_some_and(|position| position < skipped))
@@ -258,7 +258,7 @@ impl<'a, 'h> TransactionIndex<'a, 'h> {
 
     /// The first position of the element `value` in the list at `key`, given the read `seen`. If that read returns only a tail,
     /// other reads may supply the position, which can then lie outside the tail. `None` if it is unknown.
-    fn place(&self, key: &Value, seen: &Value, value: &Value) -> Option<usize> {
+    fn position(&self, key: &Value, seen: &Value, value: &Value) -> Option<usize> {
         let (skipped, shown) = part(seen)?;
         let here = shown.iter().position(|element| element == value).map(|at| at + skipped);
         here.into_iter().chain(self.elsewhere(key, skipped, shown, value)).min()
@@ -268,9 +268,11 @@ impl<'a, 'h> TransactionIndex<'a, 'h> {
     /// not to come earlier, because it is missing.
     pub(super) fn stand_so(&self, key: &Value, seen: &Value, one: &Value, other: &Value) -> bool {
         let is_whole = part(seen).is_some_and(|(skipped, _)| skipped == 0);
-        self.place(key, seen, one).is_some_and(|one| match self.place(key, seen, other) {
+        self.position(key, seen, one).is_some_and(|one| match self.position(key, seen, other) {
             Some(other) => one < other,
-            None => is_whole || self.places(key).is_some_and(|positions| positions.are_known_before(one)),
+            None => {
+                is_whole || self.list_positions(key).is_some_and(|positions| positions.are_known_before(one))
+            }
         })
     }
 
@@ -299,7 +301,7 @@ impl<'a, 'h> TransactionIndex<'a, 'h> {
             let others = |(skipped, shown): (usize, &[Value])| {
                 skipped + shown.iter().filter(|element| !mine.contains(element)).count()
             };
-            self.place(key, seen, value).is_some_and(|at| part(seen).map(others) == Some(at + 1))
+            self.position(key, seen, value).is_some_and(|at| part(seen).map(others) == Some(at + 1))
         };
         answers(reader).iter().filter(|(of, ..)| *of == key).any(|(_, seen, mine)| {
             own.windows(2).any(|pair| {
@@ -311,20 +313,20 @@ impl<'a, 'h> TransactionIndex<'a, 'h> {
 
     /// Whether a transaction reads a list of which some read in the history returns only the tail.
     pub(super) fn is_partial(&self, reader: &Operation<'h>) -> bool {
-        steps(reader).into_iter().any(|(f, key, _)| is_read(f) && self.places(key).is_some())
+        steps(reader).into_iter().any(|(f, key, _)| is_read(f) && self.list_positions(key).is_some())
     }
 
     /// Whether a transaction certainly committed: it was acknowledged, or a committed transaction read one of its writes.
     pub(super) fn happened(&self, operation: &Operation<'h>) -> bool {
-        self.took_place(operation, LINKS)
+        self.has_committed(operation, LINKS)
     }
 
     /// Whether a transaction certainly committed: it was acknowledged, or an acknowledged transaction read one of its writes,
     /// directly or through a chain of at most `links` indeterminate readers.
-    fn took_place(&self, operation: &Operation<'h>, links: usize) -> bool {
+    fn has_committed(&self, operation: &Operation<'h>, links: usize) -> bool {
         let is_reader = |other: &Operation<'h>| {
             other.outcome() == Outcome::Ok
-                || (links > 0 && other.outcome() == Outcome::Info && self.took_place(other, links - 1))
+                || (links > 0 && other.outcome() == Outcome::Info && self.has_committed(other, links - 1))
         };
         operation.outcome() == Outcome::Ok || self.is_read_by(operation, &is_reader)
     }

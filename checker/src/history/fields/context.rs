@@ -83,7 +83,7 @@ mod tests {
     use serde_json::json;
 
     #[test]
-    fn a_clock_is_told_in_the_order_of_its_actors_and_anything_else_as_it_is() {
+    fn a_clock_is_written_in_the_order_of_its_actors_and_anything_else_as_it_is() {
         for value in
             [json!({}), json!({"n1/1": 3, "n2/1": u64::MAX}), json!({"a": -1}), json!("AgRu"), json!([])]
         {

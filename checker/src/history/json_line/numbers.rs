@@ -176,7 +176,7 @@ mod tests {
     }
 
     #[test]
-    fn a_row_of_digits_is_found_at_every_place() {
+    fn a_row_of_digits_is_found_at_every_offset() {
         for before in 0..60 {
             let line =
                 |digits: usize| format!("{}{}{}", " ".repeat(before), "1".repeat(digits), " ".repeat(7));

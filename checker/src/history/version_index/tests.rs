@@ -6,7 +6,12 @@ use super::*;
 use crate::history::{Event, HistoryBuilder, pair};
 
 /// Gives the last response a version, a clock and a timestamp.
-fn told(history: HistoryBuilder, version: &str, clock: Value, stamp: Option<(i64, &str)>) -> HistoryBuilder {
+fn with_version(
+    history: HistoryBuilder,
+    version: &str,
+    clock: Value,
+    stamp: Option<(i64, &str)>,
+) -> HistoryBuilder {
     history.edit(|event| {
         let extra = event.extra_mut();
         extra.version = Some(version.into());
@@ -19,8 +24,8 @@ fn index(events: &[Event], lww: bool) -> VersionIndex<'_> {
     VersionIndex::new(&pair(events).unwrap().into(), Rules { lww, ordered_writes: true })
 }
 
-fn at(place: usize) -> OpId {
-    OpId::new(place)
+fn at(position: usize) -> OpId {
+    OpId::new(position)
 }
 
 fn lacks(index: &VersionIndex<'_>, later: usize, earlier: usize) -> bool {
@@ -46,10 +51,10 @@ fn clocks_cover_include_and_meet() {
 #[test]
 fn a_clock_includes_the_dots_that_it_covers() {
     let mut history = HistoryBuilder::new().on("k");
-    history = told(history.write(0, 1), "n1/1:1", json!({"n1/1": 1}), None);
-    history = told(history.write(1, 2), "n2/1:1", json!({"n2/1": 1}), None);
-    history = told(history.read(2, 2), "n2/1:1", json!({"n2/1": 1}), None);
-    history = told(history.read(2, 1), "n1/1:1|n2/1:1", json!({"n1/1": 1, "n2/1": 1}), None);
+    history = with_version(history.write(0, 1), "n1/1:1", json!({"n1/1": 1}), None);
+    history = with_version(history.write(1, 2), "n2/1:1", json!({"n2/1": 1}), None);
+    history = with_version(history.read(2, 2), "n2/1:1", json!({"n2/1": 1}), None);
+    history = with_version(history.read(2, 1), "n1/1:1|n2/1:1", json!({"n1/1": 1, "n2/1": 1}), None);
     let events = history.events();
     let index = index(&events, false);
     assert_eq!(*index.orders, [Order::Clock]);
@@ -67,10 +72,10 @@ fn a_clock_includes_the_dots_that_it_covers() {
 fn a_key_that_may_have_been_forgotten_lacks_nothing() {
     let history = |value: Value, clock: Value| {
         let mut history = HistoryBuilder::new().on("k");
-        history = told(history.write(0, 1), "n1/1:1", json!({"n1/1": 1, "n2/1": 4}), None);
-        history = told(history.write(1, ()), "n2/1:5", json!({"n1/1": 1, "n2/1": 5}), None);
+        history = with_version(history.write(0, 1), "n1/1:1", json!({"n1/1": 1, "n2/1": 4}), None);
+        history = with_version(history.write(1, ()), "n2/1:5", json!({"n1/1": 1, "n2/1": 5}), None);
         let version = if value.is_null() { "" } else { "n3/7:1" };
-        told(history.read(0, value), version, clock, None).events()
+        with_version(history.read(0, value), version, clock, None).events()
     };
     let lacks_both = |events: &[Event]| {
         let index = index(events, false);
@@ -81,9 +86,9 @@ fn a_key_that_may_have_been_forgotten_lacks_nothing() {
     assert_eq!(lacks_both(&history(3.into(), json!({"n2/1": 4}))), (true, true), "it knows the old state");
     // A delete that had ended before the write began does not explain that the write is missing.
     let mut before = HistoryBuilder::new().on("k");
-    before = told(before.write(1, ()), "n2/1:5", json!({"n2/1": 5}), None);
-    before = told(before.write(0, 1), "n1/1:1", json!({"n1/1": 1, "n2/1": 5}), None);
-    before = told(before.read(0, ()), "", json!({}), None);
+    before = with_version(before.write(1, ()), "n2/1:5", json!({"n2/1": 5}), None);
+    before = with_version(before.write(0, 1), "n1/1:1", json!({"n1/1": 1, "n2/1": 5}), None);
+    before = with_version(before.read(0, ()), "", json!({}), None);
     let events = before.events();
     let line = index(&events, false);
     assert!(!lacks(&line, 2, 0) && lacks(&line, 2, 1), "the delete may be forgotten, the write after it not");
@@ -93,10 +98,10 @@ fn a_key_that_may_have_been_forgotten_lacks_nothing() {
 fn timestamps_stand_in_a_line_and_nodes_break_ties() {
     let mut history = HistoryBuilder::new().on("k");
     let clock = |n: u64| json!({"n1/1": n});
-    history = told(history.read(0, ()), "", json!({}), None);
-    history = told(history.write(0, 1), "n1/1:1", clock(1), Some((5, "n1")));
-    history = told(history.write(1, 2), "n1/1:2", clock(2), Some((5, "n2")));
-    history = told(history.read(1, 1), "n1/1:1", clock(2), Some((5, "n1")));
+    history = with_version(history.read(0, ()), "", json!({}), None);
+    history = with_version(history.write(0, 1), "n1/1:1", clock(1), Some((5, "n1")));
+    history = with_version(history.write(1, 2), "n1/1:2", clock(2), Some((5, "n2")));
+    history = with_version(history.read(1, 1), "n1/1:1", clock(2), Some((5, "n1")));
     let events = history.events();
     let line = index(&events, true);
     assert_eq!(*line.orders, [Order::Timestamp]);
@@ -148,12 +153,12 @@ fn real_time_knows_what_was_over_before_a_write_began() {
 #[test]
 fn what_is_malformed_or_failed_says_nothing() {
     let mut history = HistoryBuilder::new().on("k");
-    history = told(history.write(0, 1), "n1", json!({"n1": -1}), None);
-    history = told(history.read(0, 1), "n1:x", json!([1]), None);
-    history = told(history.invoke(0, "write", 5).fail(0), "n1:1", json!({"n1": 1}), Some((1, "n1")));
+    history = with_version(history.write(0, 1), "n1", json!({"n1": -1}), None);
+    history = with_version(history.read(0, 1), "n1:x", json!([1]), None);
+    history = with_version(history.invoke(0, "write", 5).fail(0), "n1:1", json!({"n1": 1}), Some((1, "n1")));
     let events = history.events();
     let index = index(&events, true);
     assert_eq!(*index.orders, [Order::RealTime]);
-    assert!(index.entries.ids().all(|place| index.clock(place).is_none() && index.dots(place).is_none()));
+    assert!(index.entries.ids().all(|id| index.clock(id).is_none() && index.dots(id).is_none()));
     assert_eq!((index.actors().len(), index.entry_at(at(2)).stamp), (0, None), "what failed is not read");
 }

@@ -17,7 +17,7 @@ pub(super) struct TransferIndex {
 
 /// A transfer's index, and the latest completion among it and the earlier transfers of its amount.
 struct Entry {
-    place: usize,
+    index: usize,
     latest_end: usize,
 }
 
@@ -28,7 +28,7 @@ impl TransferIndex {
         for (index, transfer) in transfers.iter().enumerate() {
             let same = by_amount.entry(transfer.amount).or_default();
             let latest = same.last().map_or(0, |entry| entry.latest_end);
-            same.push(Entry { place: index, latest_end: latest.max(transfer.ended().unwrap_or(usize::MAX)) });
+            same.push(Entry { index, latest_end: latest.max(transfer.ended().unwrap_or(usize::MAX)) });
         }
         Self { by_amount }
     }
@@ -45,7 +45,7 @@ impl TransferIndex {
         // Take the first transfer that ended after the read began. If it began after the read ended, so did all later
         // ones.
         let first = same.get(same.partition_point(|entry| entry.latest_end <= read.call))?;
-        transfers[first.place].overlaps(read).then_some(first.place)
+        transfers[first.index].overlaps(read).then_some(first.index)
     }
 }
 
@@ -62,7 +62,7 @@ mod tests {
         let mut open: Vec<Option<Event>> = vec![None; 6];
         let mut events: Vec<Event> = Vec::new();
         for step in 0..60_u64 {
-            let who = rng.place(6);
+            let who = rng.index(6);
             let event = match open[who].take() {
                 None => {
                     let (f, value) = match rng.below(3) {

@@ -63,7 +63,7 @@ struct Fault {
     kind: FaultKind,
     /// Where to inject it: an index into `Subject::crossed` for a torn read, or into `Subject::acknowledged` for a half
     /// transfer.
-    place: usize,
+    site: usize,
 }
 
 /// A valid history, and the sites at which faults can be injected. All lists are in order of invocation.
@@ -113,7 +113,7 @@ impl<'b, 'h> Subject<'b, 'h> {
         subject
     }
 
-    fn places(&self, kind: FaultKind) -> usize {
+    fn site_count(&self, kind: FaultKind) -> usize {
         match kind {
             FaultKind::TornRead => self.crossed.len(),
             FaultKind::HalfTransfer => self.acknowledged.len(),
@@ -123,13 +123,13 @@ impl<'b, 'h> Subject<'b, 'h> {
     /// A stratified random sample of the sites for one kind of fault. It has at most `plan.injections` sites, and at most this
     /// kind's equal part of `plan.operations`.
     fn picked(&self, kind: FaultKind, plan: &SensitivityPlan<'_>) -> Sampled<Fault> {
-        let sites = self.places(kind) as u64;
+        let sites = self.site_count(kind) as u64;
         let affordable = (plan.operations / FaultKind::ALL.len() as u64).max(1);
         let mut rng = Rng::new(plan.seed, kind as u64);
         let wanted = rng.one_of_each_stratum(sites, plan.injections.min(affordable));
-        let fault = |site: u64| Some(Fault { kind, place: usize::try_from(site).ok()? });
+        let fault = |site: u64| Some(Fault { kind, site: usize::try_from(site).ok()? });
         let picked = wanted.filter_map(fault).collect();
-        Sampled { name: kind.name().to_owned(), places: sites, picked }
+        Sampled { name: kind.name().to_owned(), site_count: sites, picked }
     }
 }
 
@@ -174,11 +174,11 @@ impl<'b, 'h> Subject<'b, 'h> {
     /// Chooses which account a fault changes and by how much, at random but reproducibly from `seed`. Fails with the reason
     /// `INDISTINGUISHABLE` if the read cannot be torn.
     fn mutation(&self, fault: Fault, seed: u64) -> Result<Mutation<'_, 'h>, &'static Reason> {
-        let mut rng = Rng::new(seed, ((fault.place as u64) << 8) | (fault.kind as u64 + 1));
+        let mut rng = Rng::new(seed, ((fault.site as u64) << 8) | (fault.kind as u64 + 1));
         match fault.kind {
-            FaultKind::TornRead => self.torn(&self.crossed[fault.place], &mut rng),
+            FaultKind::TornRead => self.torn(&self.crossed[fault.site], &mut rng),
             FaultKind::HalfTransfer => {
-                let transfer = &self.acknowledged[fault.place];
+                let transfer = &self.acknowledged[fault.site];
                 let (account, by) = match rng.below(2) {
                     0 => (&transfer.to, -transfer.amount),
                     _ => (&transfer.from, transfer.amount),

@@ -182,7 +182,7 @@ impl Reach {
 /// and that real time allows. A read lags if it has no such index, but its balances occur at an earlier one.
 fn place_reads(problem: &Problem<'_>, transfer_order: TransferOrder) -> Vec<LaggingRead> {
     let TransferOrder { origin, order } = transfer_order;
-    let indexes = places_by_balances(origin, &order);
+    let indexes = indexes_by_balances(origin, &order);
     let mut latest_calls: Vec<usize> = order.iter().map(|transfer| transfer.call).collect();
     for at in 1..latest_calls.len() {
         latest_calls[at] = latest_calls[at].max(latest_calls[at - 1]);
@@ -216,7 +216,7 @@ fn place_reads(problem: &Problem<'_>, transfer_order: TransferOrder) -> Vec<Lagg
     lagging
 }
 
-fn places_by_balances(mut balances: BalanceVector, order: &[Move]) -> FxHashMap<BalanceVector, Vec<usize>> {
+fn indexes_by_balances(mut balances: BalanceVector, order: &[Move]) -> FxHashMap<BalanceVector, Vec<usize>> {
     let mut indexes = FxHashMap::default();
     indexes.insert(balances.clone(), vec![0]);
     for (transfer, index) in order.iter().zip(1..) {

@@ -83,7 +83,7 @@ impl<'b, 'h> Blocks<'b, 'h> {
 
     /// The block of a value; none if it is in no block of this certificate.
     pub(crate) fn of_value(&self, value: Symbol) -> Option<usize> {
-        self.place(value).map(|index| self.block(index))
+        self.index_of(value).map(|index| self.block(index))
     }
 
     /// Of the members that wrote or saw a value of this block, the one that ended first.
@@ -132,7 +132,7 @@ impl<'b, 'h> Blocks<'b, 'h> {
         self.of = UnionFind::new(self.named.len());
         for chain in together {
             for two in chain.windows(2) {
-                if let (Some(one), Some(other)) = (self.place(two[0]), self.place(two[1])) {
+                if let (Some(one), Some(other)) = (self.index_of(two[0]), self.index_of(two[1])) {
                     self.of.union(one, other);
                 }
             }
@@ -153,7 +153,7 @@ impl<'b, 'h> Blocks<'b, 'h> {
         }
     }
 
-    fn place(&self, value: Symbol) -> Option<usize> {
+    fn index_of(&self, value: Symbol) -> Option<usize> {
         self.named.binary_search(&value).ok()
     }
 
@@ -165,7 +165,7 @@ impl<'b, 'h> Blocks<'b, 'h> {
     fn values_of(&self, entry: usize) -> Vec<usize> {
         let action = self.object.entries[entry].action;
         let values = [self.object.entries[entry].saw(), action.wrote()].into_iter().flatten();
-        values.filter(|&value| self.is_once(value)).filter_map(|value| self.place(value)).collect()
+        values.filter(|&value| self.is_once(value)).filter_map(|value| self.index_of(value)).collect()
     }
 
     fn precedence(&self, ended: usize, began: usize) -> Precedence {

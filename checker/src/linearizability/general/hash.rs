@@ -20,7 +20,7 @@ pub(super) fn finish(hash: u64) -> usize {
 #[derive(Debug, Default)]
 pub(super) struct Index {
     /// The slots: for each, the generation in which it was filled, and the number stored in it.
-    places: Vec<(u32, u32)>,
+    slots: Vec<(u32, u32)>,
     generation: u32,
     taken: usize,
 }
@@ -31,17 +31,17 @@ impl Index {
         self.taken = 0;
         self.generation = self.generation.wrapping_add(1);
         if self.generation == 0 {
-            self.places.clear();
+            self.slots.clear();
         }
     }
 
     /// Looks up the stored number for which `is` holds. Returns its slot and the number, or else the free slot where it
     /// belongs and `None`.
     pub(super) fn find(&self, hash: u64, is: impl Fn(u32) -> bool) -> (usize, Option<u32>) {
-        let last = self.places.len() - 1;
+        let last = self.slots.len() - 1;
         let mut slot = finish(hash) & last;
         loop {
-            let (generation, number) = self.places[slot];
+            let (generation, number) = self.slots[slot];
             if generation != self.generation {
                 return (slot, None);
             }
@@ -54,23 +54,23 @@ impl Index {
 
     /// Stores a number in `slot`, which [`Index::find`] returned.
     pub(super) fn set(&mut self, slot: usize, number: u32) {
-        self.taken += usize::from(self.places[slot].0 != self.generation);
-        self.places[slot] = (self.generation, number);
+        self.taken += usize::from(self.slots[slot].0 != self.generation);
+        self.slots[slot] = (self.generation, number);
     }
 
     /// Makes room for one more number, keeping a third of the slots free. Growing calls `hash_of` for every stored
     /// number.
     pub(super) fn reserve(&mut self, hash_of: impl Fn(u32) -> u64) {
         const FIRST: usize = 64;
-        if self.places.len() * 2 >= (self.taken + 1) * 3 {
+        if self.slots.len() * 2 >= (self.taken + 1) * 3 {
             return;
         }
-        let size = (self.places.len() * 2).max(FIRST);
-        let old = std::mem::replace(&mut self.places, vec![(0, 0); size]);
+        let size = (self.slots.len() * 2).max(FIRST);
+        let old = std::mem::replace(&mut self.slots, vec![(0, 0); size]);
         let generation = std::mem::replace(&mut self.generation, 1);
         for (_, number) in old.into_iter().filter(|&(taken, _)| taken == generation && generation != 0) {
             let (slot, _) = self.find(hash_of(number), |_| false);
-            self.places[slot] = (1, number);
+            self.slots[slot] = (1, number);
         }
     }
 }

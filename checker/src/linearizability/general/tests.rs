@@ -273,7 +273,7 @@ fn each_search_agrees_with_the_definition() {
         results.push(compare_searches(&Bag, &Unguided, &jobs));
     }
     for expected in [true, false] {
-        let count = |is_told| results.iter().filter(|&&result| result == (expected, is_told)).count();
+        let count = |is_decided| results.iter().filter(|&&result| result == (expected, is_decided)).count();
         assert!(count(true) > 1_000 && count(false) * 10 < count(true), "{} {}", count(true), count(false));
     }
 }

@@ -232,7 +232,7 @@ mod tests {
         Job { op: RegisterOp { need, set }, call: call.into(), ret: ret.into(), must: ret != NEVER }
     }
 
-    fn places(indexes: &[usize]) -> Vec<JobId> {
+    fn job_ids(indexes: &[usize]) -> Vec<JobId> {
         indexes.iter().copied().map(JobId::new).collect()
     }
 
@@ -244,14 +244,14 @@ mod tests {
             job(Need::Not(1), None, 4, 5),
             job(Need::Is(2), Some(3), 7, NEVER),
         ];
-        assert!(is_order(&jobs, &places(&[0, 1, 2])));
-        assert!(is_order(&jobs, &places(&[0, 1, 2, 3])), "what is optional may take effect");
-        assert!(!is_order(&jobs, &places(&[0, 2, 1])), "1 is in force");
-        assert!(!is_order(&jobs, &places(&[2, 0, 1])), "0 ended before 2 was called");
-        assert!(!is_order(&jobs, &places(&[0, 1, 3, 2])), "2 ended before 3 was called");
-        assert!(!is_order(&jobs, &places(&[0, 1, 2, 2])), "2 comes twice");
-        assert!(!is_order(&jobs, &places(&[0, 1])), "a refusal is missing");
-        assert!(!is_order(&jobs, &places(&[1, 2])), "a write is missing");
+        assert!(is_order(&jobs, &job_ids(&[0, 1, 2])));
+        assert!(is_order(&jobs, &job_ids(&[0, 1, 2, 3])), "what is optional may take effect");
+        assert!(!is_order(&jobs, &job_ids(&[0, 2, 1])), "1 is in force");
+        assert!(!is_order(&jobs, &job_ids(&[2, 0, 1])), "0 ended before 2 was called");
+        assert!(!is_order(&jobs, &job_ids(&[0, 1, 3, 2])), "2 ended before 3 was called");
+        assert!(!is_order(&jobs, &job_ids(&[0, 1, 2, 2])), "2 comes twice");
+        assert!(!is_order(&jobs, &job_ids(&[0, 1])), "a refusal is missing");
+        assert!(!is_order(&jobs, &job_ids(&[1, 2])), "a write is missing");
     }
 
     #[test]
@@ -263,11 +263,11 @@ mod tests {
             job(Need::Not(1), None, 4, 5),
         ];
         let facts = Facts::new(&jobs, 3).expect("they do not contradict each other");
-        assert_eq!(repair(&facts, &places(&[0, 2]), limits), Some(places(&[0, 1, 2])));
+        assert_eq!(repair(&facts, &job_ids(&[0, 2]), limits), Some(job_ids(&[0, 1, 2])));
         // A write that is called after the refusal returned cannot explain it.
         jobs.swap(1, 2);
         jobs[2].call = 6.into();
         let facts = Facts::new(&jobs, 3).expect("they do not contradict each other");
-        assert_eq!(repair(&facts, &places(&[0, 1]), limits), None);
+        assert_eq!(repair(&facts, &job_ids(&[0, 1]), limits), None);
     }
 }

@@ -148,7 +148,7 @@ fn write_kind<'h>(operation: &Operation<'h>, new: Symbol) -> WriteKind<'h> {
 
 /// The positions at which this kind of fault would change the state or a response, ascending. Skips indeterminate entries.
 /// `writes` holds the intervals of acknowledged writes, which decide whether a position matches `kind.amid`.
-pub(super) fn places(
+pub(super) fn sites(
     entries: &[Entry],
     writes: &Overlaps,
     linearization: &Linearization,
@@ -170,7 +170,7 @@ pub(super) fn places(
     (0..linearization.order.len()).map(Position::new).filter(suits).collect()
 }
 
-/// Injects `fault` at `position`, which must be one that [`places`] returned for it. Returns how the responses change.
+/// Injects `fault` at `position`, which must be one that [`sites`] returned for it. Returns how the responses change.
 pub(super) fn inject(
     object: &Object<'_>,
     linearization: &Linearization,
@@ -186,7 +186,7 @@ pub(super) fn inject(
     match fault {
         Fault::StaleRead => {
             // A replica is usually one version behind, and sometimes up to four.
-            let behind = if rng.below(4) > 0 { 1 } else { 2 + rng.place(3) };
+            let behind = if rng.below(4) > 0 { 1 } else { 2 + rng.index(3) };
             let answer = stale(entry, linearization, behind).or_else(|| stale(entry, linearization, 1));
             mutation.changes.extend(answer.map(|answer| (at, answer)));
             mutation.until = Some(position);
@@ -208,7 +208,7 @@ pub(super) fn inject(
             };
             let next_write =
                 (position + 1..=linearization.order.len()).find(writes).unwrap_or(linearization.order.len());
-            let back = position + 1 + rng.place(next_write - position);
+            let back = position + 1 + rng.index(next_write - position);
             store.run(back, linearization.before[position], &mut mutation);
         }
     }

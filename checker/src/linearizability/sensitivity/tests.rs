@@ -141,8 +141,8 @@ fn a_lost_write_shows_to_whoever_looks_next() {
     assert_eq!(lost(written().put(1, (), 1)), all(1), "an image is a look");
     assert_eq!(lost(written().write(1, ())), none_for("next-write-is-blind"));
     assert_eq!(lost(written().cas(1, 1, ())), all(1), "a condition is one");
-    let told_nothing = written().invoke(1, "cas", json!([7, 8])).condition_failed(1);
-    assert_eq!(lost(told_nothing), none_for("indistinguishable"));
+    let without_state = written().invoke(1, "cas", json!([7, 8])).condition_failed(1);
+    assert_eq!(lost(without_state), none_for("indistinguishable"));
     let overwritten = written().invoke(9, "write", ()).info(9).read(1, ());
     assert_eq!(lost(overwritten), none_for("indeterminate"));
     let early =
@@ -241,7 +241,7 @@ fn random(seed: u64, operations: usize, tells: bool) -> Vec<Event> {
     let mut next_value = 0;
     let mut processes: Vec<u64> = (0..4).collect();
     for _ in 0..operations * 3 {
-        let slot = rng.place(4);
+        let slot = rng.index(4);
         let process = processes[slot];
         let Some((f, argument, answer)) = open.get_mut(&process) else {
             next_value += 1;
@@ -294,12 +294,12 @@ fn in_copies(events: &[Event], mut look: impl FnMut(&Subject<'_, '_>, Fault, &Mu
     for object in &objects {
         let subject = Subject::new(object, check.engine, LIMITS).unwrap();
         for kind in FaultKind::all() {
-            for &place in &subject.places[kind.number()] {
-                let mut rng = Rng::new(3, place.index() as u64);
+            for &position in &subject.sites[kind.number()] {
+                let mut rng = Rng::new(3, position.index() as u64);
                 look(
                     &subject,
                     kind.fault,
-                    &inject(object, &subject.linearization, &images, kind.fault, place.index(), &mut rng),
+                    &inject(object, &subject.linearization, &images, kind.fault, position.index(), &mut rng),
                 );
             }
         }

@@ -21,7 +21,7 @@ use crate::invariants::bank::{Balances, Bank};
 use crate::invariants::transfers::result_with_blind_spots;
 use crate::invariants::transfers::serial::{check_of_transfers, order_of, orders_only_sessions};
 use crate::provenance::{ObjectKind, Provenance};
-use crate::sensitivity::ending::place_in_run;
+use crate::sensitivity::ending::adjust_end_tallies;
 use crate::sensitivity::{Sensitivity, SensitivityPlan};
 use crate::verdict::collector::Findings;
 use crate::verdict::interim::Interim;
@@ -226,8 +226,8 @@ impl Check for EachBank {
         if let [earlier @ .., last] = measured.as_mut_slice()
             && !earlier.is_empty()
         {
-            earlier.iter_mut().for_each(|part| place_in_run(part, false));
-            place_in_run(last, true);
+            earlier.iter_mut().for_each(|part| adjust_end_tallies(part, false));
+            adjust_end_tallies(last, true);
         }
 
         let sampled_operations: usize = sampled.iter().map(|operations| operations.len()).sum();

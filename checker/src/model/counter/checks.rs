@@ -98,7 +98,7 @@ fn check_bounds(object: &Object<'_, CounterOp>, findings: &mut Findings) -> usiz
         let (position, sum, expected) =
             (object.entries[seen.job].op, seen.value, (floor.of(seen), ceiling.of(seen)));
         (sum < expected.0 || sum > expected.1).then_some(WrongSum {
-            place: position,
+            position,
             sum,
             expected,
             rule: Rule::Bounds,
@@ -136,7 +136,7 @@ fn report(
     }
     let (mut namer, mut causes) = (Namer::new(operations), Causes::default());
     for wrong in wrong {
-        causes.add(namer.cause(wrong, |cause| facts(Op::from(&operations[wrong.place]), wrong, cause)));
+        causes.add(namer.cause(wrong, |cause| facts(Op::from(&operations[wrong.position]), wrong, cause)));
     }
     for cause in with_absences(operations, causes.into_vec()) {
         findings
@@ -229,10 +229,10 @@ fn check_final(
         let rival = right.or_else(|| reads.iter().find(|read| optional.is_empty() && sum_of(read) != sum));
         let rule = Rule::Final {
             is_selection: can_sum_to(sum, &all) != Some(false),
-            rival: rival.map(|read| place_of(read, operations)),
+            rival: rival.map(|read| position_of(read, operations)),
         };
         for read in reads.iter().filter(|read| sum_of(read) == sum) {
-            wrong.push(WrongSum { place: place_of(read, operations), sum, expected, rule });
+            wrong.push(WrongSum { position: position_of(read, operations), sum, expected, rule });
         }
     }
 
@@ -301,7 +301,7 @@ fn sum_of(read: &Operation<'_>) -> i128 {
     read.result().and_then(whole).unwrap_or_default()
 }
 
-fn place_of(read: &Operation<'_>, operations: &[Operation<'_>]) -> usize {
+fn position_of(read: &Operation<'_>, operations: &[Operation<'_>]) -> usize {
     operations.partition_point(|other| other.index < read.index)
 }
 

@@ -54,7 +54,7 @@ pub(super) fn form(jobs: &mut [Job<SetOp>], once: impl Fn(Symbol) -> bool) {
 /// elements individually.
 pub(super) struct Grouped {
     /// The index of each group, by its first element.
-    places: HashMap<Symbol, usize>,
+    indices: HashMap<Symbol, usize>,
     /// The first element of each group, and how many there are.
     groups: Vec<(Symbol, u32)>,
     /// For each group, the groups that must be complete before it begins.
@@ -106,7 +106,7 @@ impl Grouped {
         }
         let listed = |flags: Vec<bool>| (0..flags.len()).filter(|&index| flags[index]).collect();
         let before = before.into_iter().map(listed).collect();
-        Self { places: indices, groups, before, grouped }
+        Self { indices, groups, before, grouped }
     }
 }
 
@@ -122,7 +122,7 @@ impl Model for Grouped {
     fn step(&self, state: &Self::State, op: &SetOp) -> impl Iterator<Item = Self::State> {
         let (singles, counts) = state;
         let next = match op {
-            SetOp::AddLike(first) => self.places.get(first).and_then(|&index| {
+            SetOp::AddLike(first) => self.indices.get(first).and_then(|&index| {
                 let complete = |&earlier: &usize| counts[earlier] == self.groups[earlier].1;
                 self.before[index].iter().all(complete).then(|| {
                     let mut counts = counts.clone();

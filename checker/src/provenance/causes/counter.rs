@@ -108,7 +108,7 @@ impl PossibleSums {
 /// A read of a sum that the counter can have had by then.
 struct EarlierSum {
     /// The read's position.
-    place: usize,
+    position: usize,
     sum: i128,
     /// What must be added to `sum` to bring it within its bounds; 0 if the read is correct.
     difference: i128,
@@ -128,7 +128,7 @@ fn earlier_sums(operations: &[Operation<'_>]) -> Option<Vec<EarlierSum>> {
         match operations[seen.job].f() {
             "add" if difference == 0 => {}
             "read" if past.had(seen) => {
-                reads.push(EarlierSum { place: seen.job, sum: seen.value, difference });
+                reads.push(EarlierSum { position: seen.job, sum: seen.value, difference });
             }
             _ => return None,
         }

@@ -24,7 +24,7 @@ pub(super) const MOST_MISSES: usize = 2_000_000;
 #[derive(Debug, Clone)]
 pub(super) struct Read {
     /// The read itself.
-    pub(super) place: usize,
+    pub(super) position: usize,
     /// An earlier read that showed the write, if the write's acknowledgement does not prove that it came first.
     pub(super) witness: Option<usize>,
     /// The older write whose effect this read shows instead.
@@ -70,15 +70,18 @@ impl<'h> Missed<'h> {
     /// Splits the reads into those that began before the write was last seen, and the last misses.
     fn split(&self, operations: &[Operation<'_>]) -> (&[Read], &[Read]) {
         let Some(seen) = self.last_seen.map(|read| &operations[read]) else { return (&[], &self.reads) };
-        let mut at = self.reads.partition_point(|read| call(&operations[read.place]) < end(seen));
+        let mut at = self.reads.partition_point(|read| call(&operations[read.position]) < end(seen));
 
         // A failed write that permanently undid it also explains the reads that overlap the last one to show it.
         if let Some(failed) = self.failed
             && self.is_undone(operations, &self.reads[at..])
         {
             let since = call(&operations[failed]).max(call(seen));
-            at -=
-                self.reads[..at].iter().rev().take_while(|read| end(&operations[read.place]) > since).count();
+            at -= self.reads[..at]
+                .iter()
+                .rev()
+                .take_while(|read| end(&operations[read.position]) > since)
+                .count();
         }
         self.reads.split_at(at)
     }
@@ -112,7 +115,7 @@ impl<'h> Missed<'h> {
     }
 
     fn exclusion(&self, read: &Read) -> Exclusion<'h> {
-        self.part.map_or(Exclusion::Whole(read.place), |part| Exclusion::Part(read.place, part))
+        self.part.map_or(Exclusion::Whole(read.position), |part| Exclusion::Part(read.position, part))
     }
 
     /// The cause of `read` missing this write, without exclusions. `reads` is the number of reads that share the cause, and
@@ -130,7 +133,7 @@ impl<'h> Missed<'h> {
             value: self.value.clone(),
             register: self.part.filter(|_| operations[self.write].f() == "txn").cloned(),
             earlier_read: read.witness.map(|witness| cite(operations, witness)),
-            read: cite(operations, read.place),
+            read: cite(operations, read.position),
         };
 
         let culprit = match causes.main {
@@ -168,9 +171,9 @@ impl<'h> Missed<'h> {
         Cause {
             proof,
             absence: lagged_behind
-                .map(|write| Absence::temporary(&operations[write], &operations[read.place])),
+                .map(|write| Absence::temporary(&operations[write], &operations[read.position])),
             also_fits: causes.other_names(),
-            ..Cause::new(causes.main.name(), facts, culprit, read.place)
+            ..Cause::new(causes.main.name(), facts, culprit, read.position)
         }
     }
 
@@ -178,7 +181,7 @@ impl<'h> Missed<'h> {
     /// checks must then treat the write as optional, where that is possible, or else ignore what those reads say about it.
     fn undone(&self, operations: &[Operation<'_>], last: &[Read], first: &Read) -> Cause<'h> {
         let mut cause = self.cause(operations, first, last.len(), Persistence::Permanent);
-        cause.responses.extend(last.iter().map(|read| read.place));
+        cause.responses.extend(last.iter().map(|read| read.position));
         cause.absence = self.lasting_absence(operations, last);
 
         let is_repeated = first.older == Some(cause.culprit);
@@ -193,13 +196,13 @@ impl<'h> Missed<'h> {
         let (missed, was_earlier_seen) = self.gone_before.unwrap_or((self.write, false));
         let is_old_state = last.iter().all(|read| read.is_old_state(operations));
         let course = Course::lasting(is_old_state, was_earlier_seen || self.last_seen.is_some());
-        Absence::lasting(course, &operations[missed], last.iter().map(|read| &operations[read.place]))
+        Absence::lasting(course, &operations[missed], last.iter().map(|read| &operations[read.position]))
     }
 }
 
 impl Read {
     fn is_old_state(&self, operations: &[Operation<'_>]) -> bool {
-        let mut steps = operations[self.place].argument().as_array().into_iter().flatten();
+        let mut steps = operations[self.position].argument().as_array().into_iter().flatten();
         self.once_existed && !steps.any(|step| step[0] == "w")
     }
 
@@ -235,7 +238,7 @@ pub(super) fn causes<'h>(operations: &[Operation<'h>], mut all: Vec<Missed<'h>>)
     for missed in &all {
         let (_, last) = missed.split(operations);
         if missed.is_undone(operations, last) {
-            rollbacks.insert(last[0].place);
+            rollbacks.insert(last[0].position);
         }
     }
 
@@ -243,12 +246,12 @@ pub(super) fn causes<'h>(operations: &[Operation<'h>], mut all: Vec<Missed<'h>>)
     let mut undone = Vec::new();
     for missed in &all {
         let (early, mut last) = missed.split(operations);
-        if last.first().is_some_and(|read| rollbacks.contains(&read.place)) {
+        if last.first().is_some_and(|read| rollbacks.contains(&read.position)) {
             undone.push((missed, std::mem::take(&mut last)));
         }
         for (reads, persistence) in [(early, Persistence::Temporary), (last, Persistence::Unknown)] {
             for read in reads {
-                passing.entry(read.place).or_default().push(PassingMiss { missed, read, persistence });
+                passing.entry(read.position).or_default().push(PassingMiss { missed, read, persistence });
             }
         }
     }
@@ -263,7 +266,7 @@ pub(super) fn causes<'h>(operations: &[Operation<'h>], mut all: Vec<Missed<'h>>)
     let mut second_stage = Causes::default();
     for (missed, last) in undone {
         let believed = last.iter().find(|read| {
-            let mut excluded = passing.get(&read.place).into_iter().flatten();
+            let mut excluded = passing.get(&read.position).into_iter().flatten();
             excluded.all(|miss| miss.missed.part != missed.part)
         });
         second_stage.add(missed.undone(operations, last, believed.unwrap_or(&last[0])));

@@ -22,7 +22,7 @@ use crate::history::{Moment, Operation, Outcome};
 
 /// A write that did not fail, and whose value no other such write has.
 struct Write<'h> {
-    place: usize,
+    position: usize,
     value: &'h Value,
     /// The first response that proves its effect: its own, or a read's.
     proof: usize,
@@ -43,7 +43,7 @@ struct Cell<'h> {
 
 /// What a read shows of one string or register.
 struct Response {
-    place: usize,
+    position: usize,
     /// The write that last replaced the value, as an index into `Cell::writes`; `None` for the initial value.
     base: Option<usize>,
     /// The base and the appends since, as sorted indexes into `Cell::writes`.
@@ -59,7 +59,7 @@ impl Write<'_> {
     }
 
     fn replaces(&self, operations: &[Operation<'_>]) -> bool {
-        operations[self.place].f() != "append"
+        operations[self.position].f() != "append"
     }
 
     /// The index in `operations` of the last read to complete among those that show this write.
@@ -74,7 +74,7 @@ fn last_to_end(operations: &[Operation<'_>], reads: impl Iterator<Item = usize>)
 
 impl<'h> Cell<'h> {
     fn number(&self, position: usize) -> Option<usize> {
-        self.writes.binary_search_by_key(&position, |write| write.place).ok()
+        self.writes.binary_search_by_key(&position, |write| write.position).ok()
     }
 
     fn put(&mut self, operations: &[Operation<'_>], position: usize) {
@@ -96,7 +96,7 @@ impl<'h> Cell<'h> {
         }
         let base = shown.first().copied().filter(|&first| self.writes[first].replaces(operations));
         shown.sort_unstable();
-        self.reads.push(Response { place: position, base, shown, newest });
+        self.reads.push(Response { position, base, shown, newest });
     }
 
     /// The writes that a read misses, as indexes into `writes`, the latest first. They began after the read's base had
@@ -106,10 +106,10 @@ impl<'h> Cell<'h> {
         operations: &[Operation<'_>],
         read: &Response,
     ) -> impl DoubleEndedIterator<Item = usize> {
-        let invoked = call(&operations[read.place]);
+        let invoked = call(&operations[read.position]);
         let since = read.base.map_or(Moment::START, |base| self.writes[base].known(operations));
-        let first = self.writes.partition_point(|write| call(&operations[write.place]) < since);
-        let last = self.writes.partition_point(|write| call(&operations[write.place]) < invoked);
+        let first = self.writes.partition_point(|write| call(&operations[write.position]) < since);
+        let last = self.writes.partition_point(|write| call(&operations[write.position]) < invoked);
         (first..last).rev().filter(move |at| {
             self.writes[*at].known(operations) < invoked && read.shown.binary_search(at).is_err()
         })
@@ -120,7 +120,7 @@ impl<'h> Cell<'h> {
     fn gone(&self, operations: &[Operation<'_>]) -> FxHashSet<usize> {
         let closing = &self.reads[self.reads.len().saturating_sub(Persistence::RESPONSES)..];
         let is_overwritten =
-            closing.last().is_some_and(|read| self.put_after(operations, read.place).is_some());
+            closing.last().is_some_and(|read| self.put_after(operations, read.position).is_some());
         if Persistence::without_recovery(closing.len(), is_overwritten) != Persistence::Permanent {
             return FxHashSet::default();
         }
@@ -137,8 +137,9 @@ impl<'h> Cell<'h> {
         let mut of_puts = vec![None; self.writes.len() + 1];
         for (at, write) in self.writes.iter().enumerate().rev() {
             let own = write.last_read(operations);
-            let successors =
-                self.writes.partition_point(|later| call(&operations[later.place]) < write.known(operations));
+            let successors = self
+                .writes
+                .partition_point(|later| call(&operations[later.position]) < write.known(operations));
             kept[at] = last_to_end(operations, own.into_iter().chain(of_puts[successors]));
             of_puts[at] = last_to_end(
                 operations,
@@ -159,23 +160,23 @@ impl<'h> Cell<'h> {
     /// invoked.
     fn overwriter(&self, operations: &[Operation<'_>], missed: &Write<'_>) -> Option<usize> {
         let closing = || self.reads.iter().rev().take(Persistence::RESPONSES);
-        let unread = closing().filter_map(|read| self.put_after(operations, read.place));
+        let unread = closing().filter_map(|read| self.put_after(operations, read.position));
         let bases = closing().filter_map(|read| Some(&self.writes[read.base?]));
-        let shown = bases.filter(|base| base.known(operations) > call(&operations[missed.place]));
-        unread.chain(shown.map(|base| base.place)).find(|&put| put != missed.place)
+        let shown = bases.filter(|base| base.known(operations) > call(&operations[missed.position]));
+        unread.chain(shown.map(|base| base.position)).find(|&put| put != missed.position)
     }
 
     fn miss(&self, operations: &[Operation<'_>], read: &Response, write: &Write<'_>) -> Read {
         let base = read.base.map(|base| &self.writes[base]);
-        let is_acknowledged = end(&operations[write.place]) < call(&operations[read.place]);
+        let is_acknowledged = end(&operations[write.position]) < call(&operations[read.position]);
         let first_read = base.and_then(|base| base.seen_by.first());
         Read {
-            place: read.place,
+            position: read.position,
             witness: Some(write.proof).filter(|_| !is_acknowledged),
-            older: base.map(|base| base.place),
+            older: base.map(|base| base.position),
             older_was_seen: first_read
                 .is_some_and(|&first| end(&operations[first]) < write.known(operations)),
-            proof: base.map(|base| base.proof).into_iter().chain([write.place]).collect(),
+            proof: base.map(|base| base.proof).into_iter().chain([write.position]).collect(),
             once_existed: read.newest < write.known(operations),
             lags_since: None,
         }
@@ -191,13 +192,14 @@ impl<'h> Cell<'h> {
         let mut stands_for_earlier = FxHashSet::default();
         let mut total = 0;
         for read in &self.reads {
-            let is_recovered = |&at: &usize| last_kept[at].is_some_and(|kept| kept > read.place);
+            let is_recovered = |&at: &usize| last_kept[at].is_some_and(|kept| kept > read.position);
             let first_missed = self.missed_by(operations, read).next_back();
-            let lags_since = first_missed.filter(is_recovered).map(|at| self.writes[at].place);
+            let lags_since = first_missed.filter(is_recovered).map(|at| self.writes[at].position);
 
             let is_missed_for_good = |at: usize| {
                 gone.contains(&at)
-                    && last_kept[at].is_none_or(|kept| end(&operations[kept]) < call(&operations[read.place]))
+                    && last_kept[at]
+                        .is_none_or(|kept| end(&operations[kept]) < call(&operations[read.position]))
             };
             // A read of the state before a lost write is counted under that write, although it misses later ones too.
             let last_lost = last_gone.filter(|&at| is_missed_for_good(at));
@@ -233,7 +235,7 @@ impl<'h> Cell<'h> {
         // Excluding a read of several appends would also exclude what it shows of the others. So if there are appends,
         // the lost write is weakened instead, where possible.
         let has_appends = self.writes.iter().any(|write| !write.replaces(operations));
-        let first_gone = gone.iter().min().map(|&at| self.writes[at].place);
+        let first_gone = gone.iter().min().map(|&at| self.writes[at].position);
         let was_gone_seen = gone.iter().any(|&at| !self.writes[at].seen_by.is_empty());
         let mut all = Vec::new();
         for (at, reads) in misses {
@@ -241,7 +243,7 @@ impl<'h> Cell<'h> {
             let is_gone = gone.contains(&at);
             let can_be_weakened = has_appends && !stands_for_earlier.contains(&at);
             all.push(Missed {
-                write: write.place,
+                write: write.position,
                 value: write.value,
                 part: self.register,
                 reads,
@@ -252,7 +254,8 @@ impl<'h> Cell<'h> {
                     .filter(|_| is_gone && stands_for_earlier.contains(&at))
                     .map(|first| (first, was_gone_seen)),
                 failed: None,
-                loss: can_be_weakened.then(|| write.seen_by.iter().copied().chain([write.place]).collect()),
+                loss: can_be_weakened
+                    .then(|| write.seen_by.iter().copied().chain([write.position]).collect()),
             });
         }
         all
@@ -276,7 +279,7 @@ pub(super) fn of_string<'h>(operations: &[Operation<'h>]) -> Vec<Cause<'h>> {
     for (position, write, piece) in writes().filter(|(_, write, _)| write.outcome() != Outcome::Fail) {
         if times[piece] == 1 && !piece.is_empty() {
             cell.writes.push(Write {
-                place: position,
+                position,
                 value: write.argument(),
                 proof: position,
                 seen_by: Vec::new(),
@@ -371,7 +374,7 @@ pub(super) fn of_registers<'h>(operations: &[Operation<'h>]) -> Vec<Cause<'h>> {
         });
         cells[number].put(operations, position);
         if writers[&(register, value)].len() == 1 && !value.is_null() {
-            cells[number].writes.push(Write { place: position, value, proof: position, seen_by: Vec::new() });
+            cells[number].writes.push(Write { position, value, proof: position, seen_by: Vec::new() });
         }
     }
     for (position, read) in operations.iter().enumerate() {

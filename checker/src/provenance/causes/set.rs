@@ -50,7 +50,7 @@ struct Element<'h> {
 }
 
 struct Response {
-    place: usize,
+    position: usize,
     call: Moment,
     ret: Moment,
     shown: Elements,
@@ -125,7 +125,7 @@ impl<'o, 'h> Scan<'o, 'h> {
                     newest = newest.max(call(remove));
                 }
             }
-            reads.push(Response { place: position, call: call(read), ret: end(read), shown, newest });
+            reads.push(Response { position, call: call(read), ret: end(read), shown, newest });
         }
         let mut ended: Vec<usize> = (0..reads.len()).collect();
         ended.index_sort_by_key(|&read| reads[read].ret);
@@ -150,7 +150,8 @@ impl<'o, 'h> Scan<'o, 'h> {
         for read in &self.reads {
             while let Some(earlier) = ended.next_if(|earlier| earlier.ret < read.call) {
                 let witness = &mut witnesses[usize::from(earlier.shown.has(symbol))];
-                if !wrong.contains(&earlier.place) && witness.is_none_or(|known| known.call < earlier.call) {
+                if !wrong.contains(&earlier.position) && witness.is_none_or(|known| known.call < earlier.call)
+                {
                     *witness = Some(earlier);
                 }
             }
@@ -159,7 +160,7 @@ impl<'o, 'h> Scan<'o, 'h> {
             let older = self.last(&same.begun, call, read.ret);
             // An element that was never added is left to the provenance check.
             if state == 1 && older.is_none() {
-                wrong.insert(read.place);
+                wrong.insert(read.position);
                 continue;
             }
             // The read is wrong if the opposite state was written or read after every write of its own state had ended.
@@ -169,14 +170,14 @@ impl<'o, 'h> Scan<'o, 'h> {
             let (write, witness) =
                 match (acknowledged, witnesses[1 - state].filter(|seen| seen.call > undone)) {
                     (Some(write), _) => (Some(write), None),
-                    (None, Some(seen)) => (self.last(&opposite.all, call, seen.ret), Some(seen.place)),
+                    (None, Some(seen)) => (self.last(&opposite.all, call, seen.ret), Some(seen.position)),
                     (None, None) => continue,
                 };
             let Some(write) = write else { continue };
             let once_existed = read.newest < end(&operations[witness.unwrap_or(write)]);
-            wrong.insert(read.place);
+            wrong.insert(read.position);
             let read = Read {
-                place: read.place,
+                position: read.position,
                 witness,
                 older,
                 older_was_seen: false,
@@ -194,7 +195,7 @@ impl<'o, 'h> Scan<'o, 'h> {
     fn aftermath(&self, symbol: Symbol, element: &Element<'h>, write: usize, reads: Vec<Read>) -> Missed<'h> {
         let operations = self.operations;
         let is_add = operations[write].f() == "add";
-        let (first, last) = (&operations[reads[0].place], &operations[reads[reads.len() - 1].place]);
+        let (first, last) = (&operations[reads[0].position], &operations[reads[reads.len() - 1].position]);
         let begun = last.call.max(operations[write].call);
         let next = |Writes { all, .. }: &Writes| {
             all.get(all.partition_point(|&at| operations[at].call <= begun)).copied()
@@ -204,12 +205,13 @@ impl<'o, 'h> Scan<'o, 'h> {
         let since = self.ended.partition_point(|&read| self.reads[read].ret < call(&operations[write]));
         let later =
             self.ended[since..].iter().map(|&read| &self.reads[read]).take_while(|read| read.ret < until);
-        let last_seen = later.filter(|read| read.shown.has(symbol) == is_add).last().map(|read| read.place);
+        let last_seen =
+            later.filter(|read| read.shown.has(symbol) == is_add).last().map(|read| read.position);
         let failed = self.last(&element.writes[usize::from(!is_add)].failed, call, end(last));
         let failed = failed.filter(|&at| end(&operations[at]) > call(&operations[write]));
         // The failed write counts only if it began before the end of the first miss after which the write is not seen
         // again.
-        let gone = reads.iter().map(|read| &operations[read.place]);
+        let gone = reads.iter().map(|read| &operations[read.position]);
         let gone = { gone }
             .find(|read| last_seen.is_none_or(|seen| end(&operations[seen]) < call(read)))
             .unwrap_or(first);
@@ -238,7 +240,7 @@ impl<'o, 'h> Scan<'o, 'h> {
             let is_single = |read: &Response| {
                 read.call > end(&self.operations[first])
                     && read.shown.has(symbol)
-                    && element.repeated_in.binary_search(&read.place).is_err()
+                    && element.repeated_in.binary_search(&read.position).is_err()
             };
             let add = match element.writes[1].all[..] {
                 [add] if call(&self.operations[add]) < end(&self.operations[first]) => Some(add),

@@ -256,7 +256,7 @@ impl Removal {
         let mut disputes: FxHashMap<u32, (u32, i64)> = FxHashMap::default();
         let mut dissents = vec![false; parsed.reads.len()];
         for &direct in anomalies {
-            let DirectAnomaly::Incompatible { read, place: position, .. } = direct else { continue };
+            let DirectAnomaly::Incompatible { read, position, .. } = direct else { continue };
             let key = parsed.reads[read as usize].key;
             if parsed.partial.contains(&key) {
                 continue;

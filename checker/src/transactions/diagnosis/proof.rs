@@ -90,10 +90,10 @@ impl Prover<'_> {
         };
         match direct {
             DirectAnomaly::Internal { at } => self.internal(&parsed.odd[at as usize]),
-            DirectAnomaly::Phantom { read, place: position } => {
+            DirectAnomaly::Phantom { read, position } => {
                 IsolationFacts::PhantomValue { read: self.read_at(read), value: value(read, position) }
             }
-            DirectAnomaly::Duplicate { write, read, place: position, earlier, first } => {
+            DirectAnomaly::Duplicate { write, read, position, earlier, first } => {
                 IsolationFacts::RepeatedElement {
                     write: self.write(write),
                     first: sighting(earlier, first),
@@ -113,7 +113,7 @@ impl Prover<'_> {
             DirectAnomaly::Future { read, write } => {
                 IsolationFacts::FutureRead { read: self.read_at(read), write: self.write(write) }
             }
-            DirectAnomaly::Incompatible { read, longest, place: position } => {
+            DirectAnomaly::Incompatible { read, longest, position } => {
                 let (first, second) =
                     (sighting(read.min(longest), position), sighting(read.max(longest), position));
                 IsolationFacts::ConflictingLists { first, second }
@@ -232,13 +232,13 @@ impl Prover<'_> {
     fn appended(&self, step: Step, lists: &Lists) -> Option<Edge> {
         let key = step.label.key();
         let ordered = |by| self.writes(by, key).filter(|&at| !lists.may_be_unseen(key, at));
-        let one = ordered(step.from).min_by_key(|&at| lists.place(at))?;
-        let other = ordered(step.to).max_by_key(|&at| lists.place(at))?;
+        let one = ordered(step.from).min_by_key(|&at| lists.position(at))?;
+        let other = ordered(step.to).max_by_key(|&at| lists.position(at))?;
         let position =
-            [other, one].into_iter().map(|at| lists.place(at)).find(|&position| position != NONE)?;
+            [other, one].into_iter().map(|at| lists.position(at)).find(|&position| position != NONE)?;
         let read = self.read(self.parsed.reads.get(lists.shown_by(key, position) as usize)?);
         let (earlier, later) = (self.write(one), self.write(other));
-        Some(match lists.place(other) {
+        Some(match lists.position(other) {
             NONE => Edge::UnreadAppend { earlier, later, read },
             _ => Edge::ListOrder { earlier, later, read },
         })

@@ -65,7 +65,7 @@ impl<'p> Polygraph<'p> {
             let readers: Vec<u32> =
                 reads.take_while(|read| read.key == key).map(|read| read.reader).collect();
             let (ordered, unordered) =
-                versions.split_at(versions.partition_point(|version| version.place != NONE));
+                versions.split_at(versions.partition_point(|version| version.position != NONE));
             let mut previous = (NONE, &readers[..]);
             for (version, at) in ordered.iter().zip(first..) {
                 self.precede(previous, std::slice::from_ref(version), &mut edges);

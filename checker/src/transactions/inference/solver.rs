@@ -190,7 +190,7 @@ struct Candidate {
 impl Candidate {
     fn new(history: &Subhistory<'_>, dag: &Dag) -> Self {
         let is_open = |&(_, at): &(u32, u32)| {
-            history.versions.get(at as usize).is_some_and(|version| version.place == NONE)
+            history.versions.get(at as usize).is_some_and(|version| version.position == NONE)
         };
         let versions = || history.versions.iter().zip(0..);
         let written: Vec<_> = versions().map(|(version, at)| (version.writer, at)).filter(is_open).collect();

@@ -41,7 +41,7 @@ fn infer(history: &Subhistory<'_>, is_causal: bool, budget: &Budget) -> Option<(
     let mut sources = Vec::new();
     for versions in history.versions.chunk_by(|one, other| one.key == other.key) {
         for (at, version) in versions.iter().enumerate() {
-            if version.place == NONE {
+            if version.position == NONE {
                 sources.push((version.writer, Relation::Read));
                 continue;
             }
@@ -69,7 +69,7 @@ fn infer(history: &Subhistory<'_>, is_causal: bool, budget: &Budget) -> Option<(
 
 /// Whether an inference adds to what the read itself shows. A list shows the order of all versions up to its last.
 fn is_new(history: &Subhistory<'_>, (read, visible): Inference) -> bool {
-    let is_list = history.versions.get(read.version as usize).is_some_and(|version| version.place != NONE);
+    let is_list = history.versions.get(read.version as usize).is_some_and(|version| version.position != NONE);
     if is_list { visible > read.version } else { visible != read.version }
 }
 
@@ -143,7 +143,7 @@ fn atomic(history: &Subhistory<'_>, written: &Groups<u32, u32>) -> Vec<Inference
         let mut writers = Vec::new();
         for read in reads.iter().filter(|read| read.version != NONE) {
             let earlier = history.versions[..read.version as usize].iter().rev();
-            let listed = earlier.take_while(|version| version.key == read.key && version.place != NONE);
+            let listed = earlier.take_while(|version| version.key == read.key && version.position != NONE);
             writers.extend(listed.map(|version| version.writer).chain([history.writer(read.version)]));
         }
         writers.sort_unstable();

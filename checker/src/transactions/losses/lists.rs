@@ -30,7 +30,7 @@ pub(super) fn missing(
     } else if parsed.partial.contains(&key) && (was_seen || !lists.is_clear(key) || lists.has_gaps(key)) {
         // It may be among the elements that the reads omit.
         return None;
-    } else if !was_seen && lists.place(write) != NONE {
+    } else if !was_seen && lists.position(write) != NONE {
         // Its own transaction read it too early, which is an anomaly of its own.
         return None;
     }

@@ -21,7 +21,7 @@ pub(super) fn add_sightings(parsed: &ParsedHistory<'_>, key: u32, reads: &[u32],
     let tails = Tails::new(parsed, reads);
     let mut spans: Vec<Span> = tails.elements.iter().map(|element| element.last).collect();
     let mut order: Vec<usize> = (0..spans.len()).collect();
-    order.sort_unstable_by_key(|&at| tails.elements[at].place);
+    order.sort_unstable_by_key(|&at| tails.elements[at].position);
 
     for &at in order.iter().rev() {
         let element = &tails.elements[at];
@@ -37,7 +37,7 @@ pub(super) fn add_sightings(parsed: &ParsedHistory<'_>, key: u32, reads: &[u32],
 
 /// An element at a position of a list of which reads return only the tail.
 struct Element {
-    place: u32,
+    position: u32,
     /// Null for the end of a list of which a read shows no element.
     value: Atom,
     /// The earliest and the latest start and end of the reads that show it.
@@ -81,13 +81,7 @@ impl Tails {
             for (value, position) in shown.iter().copied().chain(unknown).zip(read.skipped..) {
                 let at = *numbers.entry((position, value)).or_insert(elements.len());
                 if at == elements.len() {
-                    elements.push(Element {
-                        place: position,
-                        value,
-                        first: span,
-                        last: span,
-                        previous: Vec::new(),
-                    });
+                    elements.push(Element { position, value, first: span, last: span, previous: Vec::new() });
                 }
                 let element = &mut elements[at];
                 element.first = element.first.merge(span, u32::min);
@@ -101,7 +95,7 @@ impl Tails {
 
         let mut sorted: Vec<usize> =
             (0..elements.len()).filter(|&at| !elements[at].value.is_null()).collect();
-        sorted.index_sort_by_key(|&at| (elements[at].place, elements[at].first.ended));
+        sorted.index_sort_by_key(|&at| (elements[at].position, elements[at].first.ended));
         Self { elements, numbers, sorted }
     }
 
@@ -116,8 +110,8 @@ impl Tails {
             return vec![previous];
         }
 
-        let lower = &self.sorted[..self.count_below(element.place)];
-        let rivals = &lower[lower.last().map_or(0, |&at| self.count_below(self.elements[at].place))..];
+        let lower = &self.sorted[..self.count_below(element.position)];
+        let rivals = &lower[lower.last().map_or(0, |&at| self.count_below(self.elements[at].position))..];
         let earlier = rivals.partition_point(|&at| self.elements[at].first.ended < element.first.began);
         let replaced = rivals[..earlier].last().map_or(0, |&at| self.elements[at].last.began);
         let near = &rivals[earlier.saturating_sub(RIVALS)..rivals.len().min(earlier + RIVALS)];
@@ -137,14 +131,14 @@ impl Tails {
     /// unless that read ends directly before `element`.
     fn appended_to(&self, parsed: &ParsedHistory<'_>, key: u32, element: &Element) -> Option<usize> {
         let read = parsed.reads.get(append_of(parsed, key, element)?.after as usize)?;
-        if read.length() != element.place as usize {
+        if read.length() != element.position as usize {
             return None;
         }
-        self.numbers.get(&(element.place.checked_sub(1)?, *parsed.others(read).last()?)).copied()
+        self.numbers.get(&(element.position.checked_sub(1)?, *parsed.others(read).last()?)).copied()
     }
 
     fn count_below(&self, position: u32) -> usize {
-        self.sorted.partition_point(|&at| self.elements[at].place < position)
+        self.sorted.partition_point(|&at| self.elements[at].position < position)
     }
 }
 

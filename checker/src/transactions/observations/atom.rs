@@ -26,7 +26,7 @@ impl Atom {
     pub(crate) const NULL: Self = Self(u32::MAX);
 
     /// The atom as an index into a table of small integers: the integer itself. Any other value gives at least 2³¹.
-    pub(crate) fn place(self) -> usize {
+    pub(crate) fn index(self) -> usize {
         self.0 as usize
     }
 

@@ -23,7 +23,7 @@ impl Writers {
 
     /// The index of the write of this value to this key.
     pub(crate) fn get(&self, key: u32, value: Atom) -> Option<u32> {
-        match self.near.get(value.place()) {
+        match self.near.get(value.index()) {
             Some((_, 0)) => None,
             Some(&(of, write)) if of == key => Some(write - 1),
             _ => self.far.get(&(key, value)).copied(),
@@ -31,7 +31,7 @@ impl Writers {
     }
 
     pub(crate) fn set(&mut self, key: u32, value: Atom, write: u32) {
-        match self.near.get_mut(value.place()) {
+        match self.near.get_mut(value.index()) {
             Some(near) if near.1 == 0 || near.0 == key => *near = (key, write + 1),
             _ => drop(self.far.insert((key, value), write)),
         }

@@ -32,7 +32,7 @@ pub(crate) struct Lists {
     /// The writes in the longest reads. [`NONE`] for a phantom or duplicate element.
     order: Vec<u32>,
     /// The position of each write among its key's versions. [`NONE`] if it was never read.
-    places: Vec<u32>,
+    positions: Vec<u32>,
     /// For each key, the index of its longest read, or `NONE`.
     longest: Vec<u32>,
     /// The keys without a version order.
@@ -52,7 +52,7 @@ impl Lists {
         let mut lists = Self {
             starts: Vec::with_capacity(keys + 1),
             order: Vec::new(),
-            places: vec![NONE; parsed.writes.len()],
+            positions: vec![NONE; parsed.writes.len()],
             longest: vec![NONE; keys],
             unclear: vec![false; keys],
             repeated: parsed.repeated.iter().map(|&(one, _)| parsed.writes[one as usize].key).collect(),
@@ -101,7 +101,7 @@ impl Lists {
                 if *other == NONE {
                     *other = at;
                 } else if parsed.element(&parsed.reads[*other as usize], position) != element {
-                    odd.push(DirectAnomaly::Incompatible { read: at, longest: *other, place: position });
+                    odd.push(DirectAnomaly::Incompatible { read: at, longest: *other, position });
                     self.unclear[read.key as usize] = true;
                     break;
                 }
@@ -139,15 +139,15 @@ impl Lists {
             let write = parsed.writer(key, parsed.element(&parsed.reads[read as usize], position));
             match write {
                 None if is_past => {}
-                None => odd.push(DirectAnomaly::Phantom { read, place: position }),
-                Some(write) if self.repeated.contains(&key) => self.places[write as usize] = position,
-                Some(write) if self.places[write as usize] != NONE => {
+                None => odd.push(DirectAnomaly::Phantom { read, position }),
+                Some(write) if self.repeated.contains(&key) => self.positions[write as usize] = position,
+                Some(write) if self.positions[write as usize] != NONE => {
                     odd.push(self.duplicate(key, write, read, position));
                     self.order.push(NONE);
                     continue;
                 }
                 Some(write) => {
-                    self.places[write as usize] = position;
+                    self.positions[write as usize] = position;
                     let writer = parsed.operation(parsed.writes[write as usize].by);
                     is_past &= parsed.past.open || parsed.past.until.is_some_and(|until| writer.call < until);
                     if writer.outcome() == Outcome::Fail {
@@ -161,8 +161,8 @@ impl Lists {
 
     /// The anomaly of a read that shows a write at `position` although it already has another one.
     fn duplicate(&self, key: u32, write: u32, read: u32, position: u32) -> DirectAnomaly {
-        let first = self.places[write as usize];
-        DirectAnomaly::Duplicate { write, read, place: position, earlier: self.shown_by(key, first), first }
+        let first = self.positions[write as usize];
+        DirectAnomaly::Duplicate { write, read, position, earlier: self.shown_by(key, first), first }
     }
 
     /// Compares every read with the longest one of its key. Adds to `odd` the reads that are not a prefix of it, which leaves
@@ -177,7 +177,7 @@ impl Lists {
             let all = parsed.others(&parsed.reads[longest as usize]);
             if is_whole && seen != &all[..seen.len()] {
                 let position = seen.iter().zip(all).take_while(|(one, other)| one == other).count() as u32;
-                odd.push(DirectAnomaly::Incompatible { read: at, longest, place: position });
+                odd.push(DirectAnomaly::Incompatible { read: at, longest, position });
                 self.unclear[read.key as usize] = true;
                 continue;
             }
@@ -193,8 +193,9 @@ impl Lists {
             {
                 continue;
             }
-            let next =
-                parsed.next_write(last).filter(|&next| self.places[next as usize] as usize >= read.length());
+            let next = parsed
+                .next_write(last)
+                .filter(|&next| self.positions[next as usize] as usize >= read.length());
             odd.extend(next.map(|next| DirectAnomaly::Intermediate { read: at, write: last, next }));
         }
     }
@@ -211,7 +212,7 @@ impl Lists {
         for ((_, write), position) in
             own.filter(|&((write, _), position)| parsed.element(read, position) == write.value)
         {
-            if self.places[write as usize] < read.length() as u32 && !self.repeated.contains(&read.key) {
+            if self.positions[write as usize] < read.length() as u32 && !self.repeated.contains(&read.key) {
                 odd.push(self.duplicate(read.key, write, at, position));
                 self.unclear[read.key as usize] = true;
                 return;
@@ -223,12 +224,12 @@ impl Lists {
     /// order, and those that their own transaction read before making them.
     fn own_orders(&mut self, parsed: &ParsedHistory<'_>, odd: &mut Vec<DirectAnomaly>) {
         for (write, at) in parsed.writes.iter().zip(0_u32..) {
-            let position = self.places[at as usize];
+            let position = self.positions[at as usize];
             if position == NONE || self.unclear[write.key as usize] {
                 continue;
             }
             if write.before != NONE
-                && self.places[write.before as usize] > position
+                && self.positions[write.before as usize] > position
                 && !self.may_be_unseen(write.key, write.before)
             {
                 odd.push(DirectAnomaly::Reordered { write: at, read: self.shown_by(write.key, position) });
@@ -254,7 +255,7 @@ impl Lists {
 
     /// Whether no read returned `write`, and the list `key` has positions that no read covers, so that the write may be at one.
     pub(crate) fn may_be_unseen(&self, key: u32, write: u32) -> bool {
-        self.place(write) == NONE && self.gaps.contains(&key)
+        self.position(write) == NONE && self.gaps.contains(&key)
     }
 
     /// The lowest key whose reads agree but leave some position uncovered.
@@ -264,8 +265,8 @@ impl Lists {
 
     /// The position of a write in its key's version order, or [`NONE`], which is greater than any position, if no read shows
     /// it.
-    pub(crate) fn place(&self, write: u32) -> u32 {
-        self.places[write as usize]
+    pub(crate) fn position(&self, write: u32) -> u32 {
+        self.positions[write as usize]
     }
 
     /// The write at a position among a key's versions, if a read shows it.
@@ -321,7 +322,7 @@ impl Lists {
         }
         let is_unread = |(write, at): &(&Write, usize)| {
             is_wanted[write.key as usize]
-                && self.places[*at] == NONE
+                && self.positions[*at] == NONE
                 && parsed.operation(write.by).outcome() != Outcome::Fail
         };
         newest.extend(parsed.writes.iter().zip(0..).filter(is_unread).map(|(write, _)| write.by));
@@ -368,7 +369,7 @@ impl Lists {
     /// a version order, and those with positions that no read covers.
     fn unread(&self, parsed: &ParsedHistory<'_>, happened: &[bool]) -> Vec<(u32, u32)> {
         let is_unread = |(write, at): &(&Write, usize)| {
-            self.places[*at] == NONE
+            self.positions[*at] == NONE
                 && happened[write.by as usize]
                 && self.is_clear(write.key)
                 && !self.gaps.contains(&write.key)

@@ -65,7 +65,7 @@ impl Registers {
         }
         let Some(write) = parsed.writer(read.key, read.seen) else {
             if parsed.past.until.is_none() {
-                odd.push(DirectAnomaly::Phantom { read: at, place: 0 });
+                odd.push(DirectAnomaly::Phantom { read: at, position: 0 });
             }
             return NONE;
         };

@@ -24,12 +24,12 @@ pub(super) fn using(used: &[u32], more: Option<u32>, is_over: &dyn Fn(u32) -> bo
 /// Visited states. Reaching the same state later, or with more operations used, cannot do better and is pruned.
 #[derive(Debug)]
 pub(super) struct Visited<P> {
-    places: FxHashMap<P, Vec<([Moment; 2], Used)>>,
+    by_state: FxHashMap<P, Vec<([Moment; 2], Used)>>,
 }
 
 impl<P> Default for Visited<P> {
     fn default() -> Self {
-        Self { places: HashMap::default() }
+        Self { by_state: HashMap::default() }
     }
 }
 
@@ -43,7 +43,7 @@ impl<P: Hash + Eq> Visited<P> {
         used: &Used,
         is_over: impl Fn(u32) -> bool,
     ) -> bool {
-        let before = self.places.entry(state).or_default();
+        let before = self.by_state.entry(state).or_default();
         let is_better = |(then, spent): &([Moment; 2], Used)| {
             then[0] <= moments[0]
                 && then[1] <= moments[1]

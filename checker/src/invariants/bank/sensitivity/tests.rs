@@ -31,7 +31,7 @@ fn tally(history: HistoryBuilder, kind: &str) -> Tally {
     measured.kinds[kind].clone()
 }
 
-/// Places, and how many of the faults there were refuted.
+/// The number of sites, and how many of the faults there were refuted.
 fn found(tally: &Tally) -> (u64, u64) {
     assert_eq!(tally.places, tally.injected);
     (tally.places, tally.refuted)
@@ -119,7 +119,7 @@ fn honest(seed: u64, steps: u64) -> Vec<Event> {
     let mut open: Vec<Option<(Event, EventType)>> = vec![None; 6];
     let mut events = Vec::new();
     for step in 0..steps {
-        let who = rng.place(6);
+        let who = rng.index(6);
         let event = match open[who].take() {
             None => {
                 let (asked, answer) = one_operation(&mut rng, &mut held);
@@ -139,13 +139,13 @@ fn honest(seed: u64, steps: u64) -> Vec<Event> {
 fn one_operation(rng: &mut Rng, held: &mut [i64; 3]) -> (Event, (Event, EventType)) {
     let event = |f: &str, value: Value| Event::new(Process::Client(0), EventType::Invoke, f, value);
     if rng.below(2) == 0 {
-        let via = ["txn", "query"][rng.place(2)];
+        let via = ["txn", "query"][rng.index(2)];
         let via = |event: Event| Event { via: Some(via.into()), ..event };
         let shown = json!({"a": held[0], "b": held[1], "c": held[2]});
         return (via(event("read", Value::Null)), (via(event("read", shown)), EventType::Ok));
     }
-    let from = rng.place(3);
-    let to = (from + 1 + rng.place(2)) % 3;
+    let from = rng.index(3);
+    let to = (from + 1 + rng.index(2)) % 3;
     let amount = 1 + rng.below(4) as i64;
     let names = ["a", "b", "c"];
     let asked = event("transfer", json!({"from": names[from], "to": names[to], "amount": amount}));
@@ -171,8 +171,8 @@ fn the_quick_answer_is_that_of_the_check_of_the_whole_copy() {
             assert_eq!(bank.check(&events, &Budget::default()).valid, Validity::Valid, "seed {seed}");
             let subject = Subject::new(&bank, &history);
             for kind in FaultKind::ALL {
-                for place in 0..subject.places(kind) {
-                    let fault = Fault { kind, place };
+                for site in 0..subject.site_count(kind) {
+                    let fault = Fault { kind, site };
                     let quick = subject.outcome(fault, seed).is_ok();
                     let copy = subject.mutation(fault, seed).map(|mutation| subject.copy(&mutation));
                     let answer = copy.map(|copy| bank.check(&copy, &Budget::default()));

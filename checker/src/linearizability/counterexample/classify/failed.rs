@@ -19,7 +19,7 @@ impl Classifier<'_, '_> {
         let is_newer = |&at: &usize| {
             self.in_force_after(at).is_some_and(|value| value != back.old) && self.entry(at).precedes(first)
         };
-        let newest = self.places().rfind(is_newer).unwrap_or(back.newer);
+        let newest = self.positions().rfind(is_newer).unwrap_or(back.newer);
         let fits = |failed: &&Entry| {
             let operation = &self.object.ops[failed.op];
             failed.action.wrote() == Some(back.old)
@@ -41,7 +41,7 @@ impl Classifier<'_, '_> {
         if required.is_some_and(|old| old != ABSENT && self.writers(old).next().is_none()) {
             return false;
         }
-        let seers: Vec<usize> = self.places().filter(|&at| self.entry(at).saw() == Some(value)).collect();
+        let seers: Vec<usize> = self.positions().filter(|&at| self.entry(at).saw() == Some(value)).collect();
         let is_only_read = self.writers(value).next().is_none() && seers.iter().all(|&at| self.is_read(at));
         let first = seers.iter().copied().min_by_key(|&at| self.entry(at).ret);
         let Some(first) = first.filter(|_| is_only_read) else { return true };
@@ -55,7 +55,7 @@ impl Classifier<'_, '_> {
         let replaces =
             |entry: &Entry| entry.saw() == Some(old) && entry.action.wrote().is_some_and(|new| new != old);
         let other = |at: usize| Some((self.in_force_after(at).filter(|&value| value != old)?, at));
-        let newer = self.places().rev().filter(|&at| self.entry(at).precedes(failed)).find_map(other);
+        let newer = self.positions().rev().filter(|&at| self.entry(at).precedes(failed)).find_map(other);
         let is_unwritten = self.writers(old).all(|at| Some(self.entry(at).call) > self.entry(read).ret);
         let is_once =
             if old == ABSENT { self.writers(old).next().is_none() } else { self.only_writer(old).is_some() };
@@ -67,7 +67,7 @@ impl Classifier<'_, '_> {
     /// Whether `value` was rolled back: a response that follows one of its `reads`, with no write in between, shows the
     /// earlier state. `first` is the read that ended first.
     fn is_rolled_back(&self, value: Symbol, reads: &[usize], first: usize) -> bool {
-        let later = self.places().filter(|&at| {
+        let later = self.positions().filter(|&at| {
             let entry = self.entry(at);
             let is_opaque = matches!(entry.action, Action::Refused { old, met: None, .. } if old == value);
             self.entry(first).precedes(entry) && (is_opaque || entry.saw().is_some_and(|seen| seen != value))

@@ -88,7 +88,7 @@ impl<'c> Classifier<'c, '_> {
         matches!(self.entry(at).action, Action::Read(_))
     }
 
-    pub(super) fn places(&self) -> std::ops::Range<usize> {
+    pub(super) fn positions(&self) -> std::ops::Range<usize> {
         0..self.object.entries.len()
     }
 
@@ -281,7 +281,7 @@ impl<'c> Classifier<'c, '_> {
         let overwritten = overwritten.filter(|_| self.is_read(back.seer)).unwrap_or(END);
 
         let mut observers = Vec::new();
-        for at in self.places().filter(|&at| at != back.seer && self.entry(at).saw() == Some(back.old)) {
+        for at in self.positions().filter(|&at| at != back.seer && self.entry(at).saw() == Some(back.old)) {
             let entry = self.entry(at);
             let is_after =
                 self.entry(back.newer).precedes(entry) || (self.is_read(at) && entry.call > overwritten);
@@ -315,7 +315,7 @@ impl<'c> Classifier<'c, '_> {
     pub(super) fn overwrites(&self, back: &Reappearance) -> impl Iterator<Item = usize> {
         let (old, only) = (back.old, self.only_writer(back.old));
         let old_by = self.old_by(back).min(only.and_then(|at| self.entry(at).ret).unwrap_or(END));
-        self.places().filter(move |&at| {
+        self.positions().filter(move |&at| {
             let entry = self.entry(at);
             let is_after = entry.call > old_by || (only.is_some() && entry.saw() == Some(old));
             entry.ret.is_some() && entry.action.wrote().is_some_and(|new| new != old) && is_after
@@ -339,7 +339,7 @@ impl<'c> Classifier<'c, '_> {
         let older = self.replaced_for(back.old, back.seer);
 
         let between = self
-            .places()
+            .positions()
             .filter(|&at| self.entry(at).call > old_by && self.entry(at).precedes(self.entry(last)));
         let mut newer: FxHashSet<Symbol> = between.filter_map(|at| self.credible_value(at)).collect();
         newer.remove(&back.old);
@@ -413,7 +413,7 @@ impl<'c> Classifier<'c, '_> {
         let next_write = self.object.entries.iter().find(may_follow).map_or(END, |entry| entry.call);
         let seen: FxHashSet<Symbol> = self.object.entries.iter().filter_map(Entry::saw).collect();
         let is_once = self.only_writer(back.old).is_some();
-        self.places().find(|&at| {
+        self.positions().find(|&at| {
             let entry = self.entry(at);
             let acted = || match entry.action {
                 Action::Refused { old, met: None, .. } => old == back.new && entry.ret < Some(next_write),
@@ -448,7 +448,7 @@ impl<'c> Classifier<'c, '_> {
                 .filter(|&new| new != back.old)
                 .map(|new| first_call.entry(new).or_insert(entry.call));
         }
-        self.places().find(|&at| {
+        self.positions().find(|&at| {
             let entry = self.entry(at);
             let sees_one = || {
                 entry
@@ -465,7 +465,7 @@ impl<'c> Classifier<'c, '_> {
     fn seen_before(&self, back: &Reappearance) -> Option<usize> {
         let ended = self.entry(back.newer).ret;
         let saw_it = |&at: &usize| self.entry(at).saw() == Some(back.old) && self.entry(at).ret <= ended;
-        self.was_unanswered(back.old).then(|| self.places().find(saw_it)).flatten()
+        self.was_unanswered(back.old).then(|| self.positions().find(saw_it)).flatten()
     }
 
     /// Returns the acknowledged writes that the entry `last` missed, and the reads of their values. The writes are
@@ -489,6 +489,6 @@ impl<'c> Classifier<'c, '_> {
             let is_newer = entry.call > old_by || self.only_writer(value).is_some();
             values.contains(&value) && is_newer && first < entry.ret && entry.call < last.call
         };
-        (writes, self.places().filter(saw_one).collect())
+        (writes, self.positions().filter(saw_one).collect())
     }
 }

@@ -137,7 +137,7 @@ impl Classifier<'_, '_> {
     /// `sources`, the values from which conditional writes lead to `value`.
     fn future_writer(&self, value: Symbol, ret: Moment, sources: &Values) -> Option<usize> {
         let indirect = self
-            .places()
+            .positions()
             .filter(|&at| self.entry(at).action.wrote().is_some_and(|new| sources.contains(&new)));
         self.writers(value).chain(indirect).find(|&at| self.entry(at).call > ret)
     }

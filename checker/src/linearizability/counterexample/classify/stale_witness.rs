@@ -38,7 +38,8 @@ impl Classifier<'_, '_> {
 
         // Only reads can be stale, so all else in between must stay on the chain.
         let mut reads = Vec::new();
-        for at in self.places().filter(|&at| first.precedes(self.entry(at)) && self.entry(at).precedes(last))
+        for at in
+            self.positions().filter(|&at| first.precedes(self.entry(at)) && self.entry(at).precedes(last))
         {
             if self.is_read(at) {
                 reads.push(at);
@@ -64,7 +65,7 @@ impl Classifier<'_, '_> {
             return Some((last, last));
         };
 
-        let witnesses = self.places().filter(|&at| self.shows_before(at, chain, back.newer));
+        let witnesses = self.positions().filter(|&at| self.shows_before(at, chain, back.newer));
         let earliest = witnesses.min_by_key(|&at| self.entry(at).ret)?;
         let cited = if self.shows_before(writer, chain, back.newer) { writer } else { earliest };
         Some((earliest, cited))
@@ -106,7 +107,7 @@ impl Classifier<'_, '_> {
             },
             later: None,
             overwritten: Some(back.newer),
-            reads: self.places().filter(is_stale).collect(),
+            reads: self.positions().filter(is_stale).collect(),
             also: Vec::new(),
         })
     }

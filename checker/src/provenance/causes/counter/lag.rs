@@ -32,7 +32,7 @@ pub(crate) fn with_absences<'h>(operations: &[Operation<'_>], mut causes: Vec<Ca
     let of_losses = lasting.or_else(|| absence_of_last_increment(operations));
 
     let are_all_stale = causes.iter().all(|cause| cause.name == STALE_READ);
-    let last_read = reads.last().filter(|_| reads.len() >= Persistence::RESPONSES).map(|read| read.place);
+    let last_read = reads.last().filter(|_| reads.len() >= Persistence::RESPONSES).map(|read| read.position);
     for cause in &mut causes {
         cause.absence = if cause.name != STALE_READ {
             of_losses
@@ -70,12 +70,13 @@ fn lasting_absence(reads: &[EarlierSum], operations: &[Operation<'_>]) -> Option
     let (newest, missed) = missed_by_each?.into_iter().max_by_key(|(_, missed)| missed.call)?;
 
     let (earlier, later) =
-        reads.split_at(reads.partition_point(|read| Some(operations[read.place].call) < missed.ret));
+        reads.split_at(reads.partition_point(|read| Some(operations[read.position].call) < missed.ret));
     let shows_more = |read: &EarlierSum| (read.sum - newest.sum).signum() == newest.difference.signum();
     let last_seen = later.iter().rposition(shows_more);
-    let misses = later[last_seen.map_or(0, |seen| seen + 1)..].iter().map(|read| &operations[read.place]);
+    let misses = later[last_seen.map_or(0, |seen| seen + 1)..].iter().map(|read| &operations[read.position]);
 
-    let precedes_miss = |read: &EarlierSum| operations[read.place].ret < Some(operations[newest.place].call);
+    let precedes_miss =
+        |read: &EarlierSum| operations[read.position].ret < Some(operations[newest.position].call);
     let was_seen = later.iter().any(|read| shows_more(read) && precedes_miss(read));
     let absence = Absence::lasting(Course::lasting(true, was_seen), &missed, misses)?;
 
@@ -103,7 +104,7 @@ fn exceeded_reads(reads: &[EarlierSum]) -> impl Iterator<Item = &EarlierSum> {
 /// Walks back through the increments acknowledged before a read until they add up to what the read lacks, and returns
 /// the last one visited. `None` if the read lacks nothing, or more than all of them.
 fn oldest_missed_increment<'h>(earlier: &EarlierSum, operations: &[Operation<'h>]) -> Option<Operation<'h>> {
-    let EarlierSum { place: position, difference, .. } = *earlier;
+    let EarlierSum { position, difference, .. } = *earlier;
     if difference == 0 {
         return None;
     }
@@ -135,7 +136,7 @@ fn longest_lag<'r>(
     operations: &[Operation<'_>],
 ) -> Option<Absence> {
     let absence = |read: &EarlierSum| {
-        Some(Absence::temporary(&oldest_missed_increment(read, operations)?, &operations[read.place]))
+        Some(Absence::temporary(&oldest_missed_increment(read, operations)?, &operations[read.position]))
     };
     reads.filter_map(absence).max_by_key(|absence| absence.lag_ns)
 }

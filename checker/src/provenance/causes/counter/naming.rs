@@ -18,7 +18,7 @@ use crate::history::{Operation, Outcome};
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct WrongSum {
     /// The response's index among the counter's operations.
-    pub(crate) place: usize,
+    pub(crate) position: usize,
     pub(crate) sum: i128,
     /// The least and the greatest sum that the check allows.
     pub(crate) expected: (i128, i128),
@@ -109,7 +109,7 @@ impl<'o, 'h> Namer<'o, 'h> {
             && let expected @ (_, high) = namer.increments.range(end(&operations[position]))
             && sum > high
         {
-            namer.find(WrongSum { place: position, sum, expected, rule: Rule::Origin });
+            namer.find(WrongSum { position, sum, expected, rule: Rule::Origin });
         }
         namer
     }
@@ -136,13 +136,13 @@ impl<'o, 'h> Namer<'o, 'h> {
         {
             cause = Culprits::of(CounterFault::Diverged).facts(self.operations);
             cause.other_read = Some(cite(self.operations, rival));
-            (also_fits, culprit) = (Vec::new(), *self.firsts.entry(wrong.sum).or_insert(wrong.place));
+            (also_fits, culprit) = (Vec::new(), *self.firsts.entry(wrong.sum).or_insert(wrong.position));
         }
-        Cause { also_fits, ..Cause::new(cause.fault.name(), facts(cause), culprit, wrong.place) }
+        Cause { also_fits, ..Cause::new(cause.fault.name(), facts(cause), culprit, wrong.position) }
     }
 
     fn find(&mut self, wrong: WrongSum) -> Known {
-        let WrongSum { place: position, sum, expected: (low, high), rule } = wrong;
+        let WrongSum { position, sum, expected: (low, high), rule } = wrong;
         let (is_minimum, distance) = (sum < low, (low - sum).max(sum - high));
         let fits = |known: &&Known| {
             rule.admits(known.cause.fault) && (distance <= 0 || known.is_minimum == is_minimum)
@@ -179,7 +179,7 @@ impl<'o, 'h> Namer<'o, 'h> {
     /// The cause of a response that the scan does not explain, such as an eventually consistent read. `explained` is
     /// the part of its distance from the bounds that known causes account for.
     fn by_itself(&mut self, wrong: WrongSum, explained: i128) -> Known {
-        let WrongSum { place: position, sum, expected, rule } = wrong;
+        let WrongSum { position, sum, expected, rule } = wrong;
         let response = &self.operations[position];
         let seen = Span { job: position, call: call(response), ret: end(response), value: sum, delta: 0 };
         let mut gap = gap(seen, expected);
