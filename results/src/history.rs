@@ -27,7 +27,7 @@ pub(crate) use order::Times;
 pub use order::{Contradiction, Order};
 pub use read_error::ReadError;
 pub use reader::{ReadHistory, read_history};
-pub(crate) use reader::{place, read_blocks, read_lines, reason};
+pub(crate) use reader::{fill_indexes_and_times, read_blocks, read_lines, reason};
 pub(crate) use source::{BOM, EVENT_BYTES_MAX, Source, TOO_LONG, skip_bom};
 pub use writer::{RecordError, Recorder, Written};
 

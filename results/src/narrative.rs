@@ -33,7 +33,7 @@ pub(crate) struct Story<'a> {
     /// The operations, in the order of their invocations.
     pub(crate) steps: Vec<Step<'a>>,
     /// The number of cited operations, of the proof or the context, that are left out of `steps`.
-    pub(crate) untold: usize,
+    pub(crate) omitted: usize,
     /// The faults active between the first invocation and the last completion.
     pub(crate) faults: Vec<&'a FaultEntry>,
     /// That interval, in nanoseconds since the run began.
@@ -72,7 +72,7 @@ pub(crate) fn tell<'a>(
     let to = steps.iter().map(|s| s.op.end_ns().unwrap_or(s.op.start_ns())).max()?;
     let faults = plan.into_iter().flat_map(|plan| &plan.faults);
     let faults = faults.filter(|fault| fault.overlaps(from, to, run_end_ns)).collect();
-    Some(Story { steps, untold: omitted, faults, span: (from, to) })
+    Some(Story { steps, omitted, faults, span: (from, to) })
 }
 
 impl Story<'_> {

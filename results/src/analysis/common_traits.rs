@@ -199,7 +199,7 @@ mod tests {
     }
 
     #[test]
-    fn only_what_is_rare_among_other_responses_is_told() {
+    fn only_what_is_rare_among_other_responses_is_reported() {
         let [n1, n2, n3] = ["n1", "n2", "n3"].map(Trait::Node);
         let resumed = Trait::JustAfter("pause");
         let three_nodes = responses(&[(310, &[n1]), (20, &[n1, resumed]), (330, &[n2]), (340, &[n3])]);

@@ -161,7 +161,7 @@ fn page(file: &AppFile, summary: &Summary) -> Result<String, ReportError> {
         context! {
             record => Value::from(Serde(record.clone())),
             title => record.title(),
-            place => record.place(),
+            shape => record.shape_description(),
             next => record.next(),
             // `app.json` is untrusted input, so only AWS's documentation becomes a link.
             is_link => record.source.starts_with("https://docs.aws.amazon.com/"),

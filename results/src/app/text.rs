@@ -57,7 +57,7 @@ impl DeviationRecord {
     }
 
     /// Names the request shape and which of its requests deviated. `None` for a deviation of whole tables.
-    pub(super) fn place(&self) -> Option<String> {
+    pub(super) fn shape_description(&self) -> Option<String> {
         if self.is_of_tables() {
             return None;
         }
@@ -76,7 +76,7 @@ impl DeviationRecord {
     /// deviation of whole tables.
     pub(super) fn next(&self) -> Option<String> {
         let next: Vec<_> = self.exchanges.get(1..)?.iter().map(ExchangeRecord::outcome).collect();
-        self.place()?;
+        self.shape_description()?;
         Some(if next.is_empty() { "no further request to this table".to_owned() } else { next.join("; ") })
     }
 
@@ -87,7 +87,7 @@ impl DeviationRecord {
             first.filter(|first| first.status == Some(200)).map(|first| clip(&first.response, BODY_CHARS));
         let facts = [
             ("deviation", Some(self.explanation.clone())),
-            ("shape", self.place()),
+            ("shape", self.shape_description()),
             ("request", request),
             ("response", response),
             ("sent next", self.next()),

@@ -70,7 +70,7 @@ fn nothing_found_is_a_pass_without_reasons() {
 }
 
 #[test]
-fn an_anomaly_is_a_violation_told_once_a_name() {
+fn an_anomaly_is_a_violation_reported_once_per_name() {
     let (verdict, reasons) = verdict(&found(&["stale-read", "stale-read", "lost-write"]));
     assert_eq!(verdict, Verdict::Violation);
     assert_eq!(
@@ -82,10 +82,10 @@ fn an_anomaly_is_a_violation_told_once_a_name() {
 
 #[test]
 fn an_anomaly_that_is_not_proven_is_a_defect_and_no_violation() {
-    let unproven = |kinds: &[&str], places: &[usize]| {
-        let places = places.iter().copied().collect();
+    let unproven = |kinds: &[&str], indexes: &[usize]| {
+        let indexes = indexes.iter().copied().collect();
         let mut input = found(kinds);
-        input.unproven.insert("linearizable".to_owned(), places);
+        input.unproven.insert("linearizable".to_owned(), indexes);
         input.internal.push("its certificate proves nothing".to_owned());
         verdict(&input)
     };
@@ -139,7 +139,7 @@ fn what_is_left_beside_an_allowed_anomaly_must_be_judged_and_be_enough() {
 }
 
 #[test]
-fn a_server_that_is_wrong_in_one_thing_is_told_so() {
+fn a_server_that_is_wrong_in_one_thing_is_reported_as_such() {
     let note = "checked separately: images are wrong on 2 keys; reads and conditions are right on all \
                 9 keys";
     assert_eq!(of_items(&["stale-read"], 100, 100).all_notes(), [note]);
@@ -148,8 +148,8 @@ fn a_server_that_is_wrong_in_one_thing_is_told_so() {
     let results = Results::new(&input, &|parent, child| parent == "nonlinearizable" && child == "stale-read");
     assert_eq!(results.notes, [note, "allowed or expected: 2 stale-read"]);
     assert_eq!(results.allowed, ["stale-read"]);
-    let told = results.worth_telling(&results.checks["linearizable"]);
-    assert_eq!(told[0].kind, "lost-write", "what nobody knew comes first");
+    let findings = results.worth_telling(&results.checks["linearizable"]);
+    assert_eq!(findings[0].kind, "lost-write", "what nobody knew comes first");
 }
 
 #[test]
@@ -204,7 +204,7 @@ fn late_recovery_and_crashes_are_violations_and_can_be_expected() {
 }
 
 #[test]
-fn keys_without_a_final_answer_are_told_vacuous_or_not_recovered() {
+fn keys_without_a_final_answer_are_reported_as_vacuous_or_not_recovered() {
     let ending = |unanswered, ours| {
         let first = Some("k7".to_owned());
         let ending = Ending { keys: 100, unanswered, unasked: 0, first, ours };
@@ -299,7 +299,7 @@ fn what_was_refuted_is_not_vacuous() {
 }
 
 #[test]
-fn the_gravest_verdict_wins_and_all_reasons_are_told() {
+fn the_gravest_verdict_wins_and_all_reasons_are_reported() {
     let mut input = undecided(of_run(&[], |run| run.coverage.min_ok = 1_000));
     assert_eq!(verdict(&input).1.len(), 2, "it is vacuous as well");
     let mut seen = vec![verdict(&input).0];
@@ -374,10 +374,10 @@ fn a_run_that_was_refused_says_only_why_and_what_it_found() {
 }
 
 #[test]
-fn what_an_older_growler_told_counts_on() {
-    for told in [Verdict::Vacuous, Verdict::Environment, Verdict::Interrupted, Verdict::Violation] {
-        let input = of_run(&[], |run| run.told = vec![(told, "judged before".to_owned())]);
-        assert_eq!(verdict(&input), (told, vec!["judged before".to_owned()]));
+fn the_verdict_of_an_older_growler_still_counts() {
+    for stored in [Verdict::Vacuous, Verdict::Environment, Verdict::Interrupted, Verdict::Violation] {
+        let input = of_run(&[], |run| run.told = vec![(stored, "judged before".to_owned())]);
+        assert_eq!(verdict(&input), (stored, vec!["judged before".to_owned()]));
     }
 }
 

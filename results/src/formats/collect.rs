@@ -27,7 +27,7 @@ pub(super) struct Collector {
     /// The names of processes, in order of first appearance.
     names: Vec<String>,
     /// The index of each name in `names`.
-    places: HashMap<String, usize>,
+    name_indexes: HashMap<String, usize>,
     /// The position of each event with a named process, and the index of its name. They get numbers at the end.
     named_events: Vec<(usize, usize)>,
     /// The number after the highest process so far. The nemesis counts as 0.
@@ -154,7 +154,7 @@ impl Collector {
 
     /// Notes that the next event belongs to the process with this name.
     fn note_name(&mut self, name: String) {
-        let name_index = *self.places.entry(name).or_insert_with_key(|name| {
+        let name_index = *self.name_indexes.entry(name).or_insert_with_key(|name| {
             self.names.push(name.clone());
             self.names.len() - 1
         });

@@ -13,7 +13,7 @@ use serde::de::{DeserializeSeed, Error, SeqAccess, Visitor};
 use serde_json::value::RawValue;
 
 use crate::history::limits::Allowance;
-use crate::history::{EVENT_BYTES_MAX, ReadError, ReadHistory, TOO_LONG, place, reason};
+use crate::history::{EVENT_BYTES_MAX, ReadError, ReadHistory, TOO_LONG, fill_indexes_and_times, reason};
 
 pub(super) fn read(
     mut input: impl BufRead,
@@ -31,9 +31,9 @@ pub(super) fn read(
     let progress = Progress { line: splitter.line.into(), ..Progress::default() };
     let mut error = None;
     let elements =
-        Elements { place: &progress, allowance, names, events: &mut history.events, error: &mut error };
+        Elements { progress: &progress, allowance, names, events: &mut history.events, error: &mut error };
     let input = splitter.text.as_slice().chain(input);
-    let mut json = serde_json::Deserializer::from_reader(ProgressReader { input, place: &progress });
+    let mut json = serde_json::Deserializer::from_reader(ProgressReader { input, progress: &progress });
     let read = elements.deserialize(&mut json).and_then(|()| json.end());
     match (error, read) {
         (Some((line, what)), _) => Err(refuse(line, what)),
@@ -127,7 +127,7 @@ fn first_element(array: &[u8]) -> Option<(&[u8], usize)> {
 
 /// Fills in the event's index and time if it lacks them, given the events before it. Fails if its index does not increase.
 fn placed(mut event: Event, before: &[Event]) -> Result<Event, String> {
-    place(std::slice::from_mut(&mut event), before.last()).map_err(|(_, reason)| reason)?;
+    fill_indexes_and_times(std::slice::from_mut(&mut event), before.last()).map_err(|(_, reason)| reason)?;
     Ok(event)
 }
 
@@ -144,16 +144,16 @@ struct Progress {
 /// exact, because the parser reads one byte at a time and does not read ahead.
 struct ProgressReader<'p, R> {
     input: R,
-    place: &'p Progress,
+    progress: &'p Progress,
 }
 
 impl<R: BufRead> Read for ProgressReader<'_, R> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         let bytes = self.input.read(buffer)?;
         let ends = buffer[..bytes].iter().filter(|&&byte| byte == b'\n').count();
-        self.place.line.set(self.place.line.get() + ends as u64);
-        self.place.bytes.set(self.place.bytes.get() + bytes);
-        if self.place.bytes.get() > EVENT_BYTES_MAX {
+        self.progress.line.set(self.progress.line.get() + ends as u64);
+        self.progress.bytes.set(self.progress.bytes.get() + bytes);
+        if self.progress.bytes.get() > EVENT_BYTES_MAX {
             return Err(io::Error::other(TOO_LONG));
         }
         Ok(bytes)
@@ -162,7 +162,7 @@ impl<R: BufRead> Read for ProgressReader<'_, R> {
 
 /// A serde visitor that parses the array's elements, and appends to `events` those that fit in the memory budget `allowance`.
 struct Elements<'e> {
-    place: &'e Progress,
+    progress: &'e Progress,
     allowance: &'e mut Allowance,
     names: Names,
     events: &'e mut Vec<Event>,
@@ -188,7 +188,7 @@ impl<'de> Visitor<'de> for Elements<'_> {
         while let Some(element) = array.next_element::<Box<RawValue>>()? {
             let text = element.get();
             let line_ends = text.bytes().filter(|&byte| byte == b'\n').count() as u64;
-            let line = self.place.line.get() - line_ends + 1;
+            let line = self.progress.line.get() - line_ends + 1;
             let event = self.names.event(text.as_bytes()).map_err(|e| reason(&e));
             let event = event.and_then(|event| placed(event, self.events));
             match event {
@@ -199,7 +199,7 @@ impl<'de> Visitor<'de> for Elements<'_> {
                     return Err(A::Error::custom("no event"));
                 }
             }
-            self.place.bytes.set(0);
+            self.progress.bytes.set(0);
         }
         Ok(())
     }

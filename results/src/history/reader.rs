@@ -77,7 +77,7 @@ pub(crate) fn read_blocks<E: From<ReadError>>(
         let mut last = None;
         let mut lines = 0;
         while let Some(mut block) = blocks.next() {
-            place(&mut block.events, last.as_ref())
+            fill_indexes_and_times(&mut block.events, last.as_ref())
                 .map_err(|(at, reason)| refuse(lines + block.line_of(at), reason))?;
             last = block.events.last().cloned().or(last);
             let expected = block.events_in(bytes);
@@ -121,7 +121,10 @@ pub(crate) fn reason(error: &serde_json::Error) -> String {
 /// Fills in missing indexes and times, continuing from the event `before`. An index or time of 0 counts as missing, except in
 /// the history's first event. Fails if an index does not increase or a time is out of range, with that event's position in
 /// `events` and the reason.
-pub(crate) fn place(events: &mut [Event], before: Option<&Event>) -> Result<(), (usize, String)> {
+pub(crate) fn fill_indexes_and_times(
+    events: &mut [Event],
+    before: Option<&Event>,
+) -> Result<(), (usize, String)> {
     let mut before = before.map(|event| (event.index, event.time));
     for (at, event) in events.iter_mut().enumerate() {
         timestamp::check(event.time).map_err(|reason| (at, reason))?;

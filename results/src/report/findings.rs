@@ -58,7 +58,7 @@ pub(super) struct Findings {
 
 impl Findings {
     fn all(&self) -> impl Iterator<Item = &Finding> {
-        self.groups.iter().flat_map(|group| &group.told)
+        self.groups.iter().flat_map(|group| &group.findings)
     }
 
     /// How many findings are on the page.
@@ -85,7 +85,7 @@ impl Findings {
 pub(super) struct Period {
     pub(super) from_ns: u64,
     pub(super) to_ns: u64,
-    pub(super) place: Interval,
+    pub(super) interval: Interval,
 }
 
 /// The findings of one kind, or of one incident.
@@ -97,7 +97,7 @@ struct Group {
     /// How many of them `results.json` lists.
     listed: usize,
     /// The findings on the page, the simplest first. Never empty.
-    told: Vec<Finding>,
+    findings: Vec<Finding>,
 }
 
 #[derive(Debug, Serialize)]
@@ -153,7 +153,7 @@ struct Finding {
     /// The cycle of precedences in the counterexample, as sentences.
     circle: Vec<String>,
     steps: Vec<StepRow>,
-    untold: usize,
+    omitted: usize,
     /// The observations that were excluded so that the rest could be checked.
     dropped: String,
     /// The diagram for its kind. With one, the timeline of operations starts collapsed.
@@ -227,7 +227,7 @@ pub(super) fn findings(
         }
         None => by_kind(contents, in_incidents.into_iter().chain(others).collect(), BTreeSet::new()),
     };
-    groups.sort_by_key(|group| group.told[0].number);
+    groups.sort_by_key(|group| group.findings[0].number);
 
     let total = contents
         .results
@@ -276,7 +276,7 @@ fn by_incident(findings: Vec<Finding>, incidents: &Incidents) -> impl Iterator<I
         let kinds = kinds.into_iter().map(|(kind, all)| (kind.clone(), all.len())).collect();
 
         let incident = Some(IncidentHeading { number: index + 1, from_ns, to_ns, kinds });
-        Group { incident, count: members.len(), listed: members.len(), told: members }
+        Group { incident, count: members.len(), listed: members.len(), findings: members }
     })
 }
 
@@ -296,7 +296,7 @@ fn by_kind(
         // Incidents, or a baseline's new and known findings, may divide one name.
         let is_divided = kinds.iter().filter(|other| **other == kind).count() > 1;
         let (count, listed) = if is_divided { (alike.len(), alike.len()) } else { counts(contents, &kind) };
-        groups.push(Group { incident: None, count, listed, told: alike });
+        groups.push(Group { incident: None, count, listed, findings: alike });
     }
     groups
 }
@@ -340,7 +340,7 @@ fn brief(
         period: span.filter(|_| contents.has_times()).map(|(from_ns, to_ns)| Period {
             from_ns,
             to_ns,
-            place: axis.interval(from_ns, to_ns),
+            interval: axis.interval(from_ns, to_ns),
         }),
         surroundings: surroundings.map(|(from_ns, to_ns)| axis.interval(from_ns, to_ns)),
         situation: situation.map(Situation::summary).unwrap_or_default(),
@@ -394,7 +394,7 @@ fn detailed<'c>(
         also_fits: stored.map(|finding| join_and(&finding.also_fits, "or")).unwrap_or_default(),
         circle: anomaly.cycle.iter().map(precedence).collect(),
         steps: steps.map(|(story, step)| step_row(story, step, seen)).collect(),
-        untold: story.as_ref().map_or(0, |story| story.untold),
+        omitted: story.as_ref().map_or(0, |story| story.omitted),
         dropped: all_set_aside(&anomaly.dropped),
         surroundings,
         cause: situation.filter(|_| brief.period.is_some()).map(|situation| cause(contents, situation)),

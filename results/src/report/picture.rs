@@ -152,7 +152,7 @@ pub(super) fn draw(
         step.proof || contradiction.iter().any(|found| found.culprit == index || found.cited.contains(&index))
     };
     let steps = story.steps.iter().map(|step| Step { op: step.op, proof: is_needed(step) }).collect();
-    let mut shown = Story { steps, untold: 0, faults: story.faults.clone(), span: story.span };
+    let mut shown = Story { steps, omitted: 0, faults: story.faults.clone(), span: story.span };
     let centre = shown.steps.iter().rfind(|step| step.proof).map_or(0, |step| step.op.index);
     // While the picture is too wide, drop the context operation that is farthest from the end of the proof.
     loop {
@@ -173,7 +173,7 @@ fn lay_out(story: &Story<'_>, contradiction: Option<&Contradiction>, run_end_ns:
     let culprit = contradiction.and_then(|found| step_of(found.culprit));
     let arrows = contradiction.iter().flat_map(|found| &found.arrows);
     let arrows: Vec<_> = arrows.filter_map(|&(from, to)| step_of(from).zip(step_of(to))).collect();
-    let (positions, end) = places(story, &bars, &arrows, run_end_ns);
+    let (positions, end) = x_positions(story, &bars, &arrows, run_end_ns);
     let stretch = ((WIDTH - GUTTER) / end).clamp(1.0, 2.5);
     let end = rounded(end * stretch);
     let x_of = |mark: Mark| {
@@ -295,7 +295,7 @@ fn arrow(from: &Bar, to: &Bar) -> Arrow {
 /// Assigns x positions from left to right, leaving room for the bars' labels and for arrows. `bars` holds each step's
 /// lane and bar, and `arrows` holds pairs of step indexes. Returns each start and end with its time in nanoseconds and
 /// its position, and the position of the right edge.
-fn places(
+fn x_positions(
     story: &Story<'_>,
     bars: &[(usize, Bar)],
     arrows: &[(usize, usize)],
@@ -410,7 +410,7 @@ mod tests {
         let operations = growler_checker::history::pair(&events).unwrap();
         let steps = operations.iter().map(|op| Step { op: *op, proof: true }).collect();
         let story =
-            Story { steps, untold: 0, faults: plan.faults.iter().collect(), span: (5, 9_000_000_001) };
+            Story { steps, omitted: 0, faults: plan.faults.iter().collect(), span: (5, 9_000_000_001) };
         let picture = draw(
             &story,
             &Anomaly::claim("nonlinearizable", &[0, 1, 3]),

@@ -27,7 +27,7 @@ use crate::verdict::Results;
 /// The most rows for one partition's leaders, or one kind of fault. Further concurrent bars share the last row.
 const ROWS_MAX: usize = 4;
 
-/// The data of `tracks.html`. Each bar has its `place` on the axis, and `about` is its tooltip.
+/// The data of `tracks.html`. Each bar has its `interval` on the axis, and `about` is its tooltip.
 pub(super) fn tracks(
     contents: &Contents<'_>,
     findings: &Findings,
@@ -71,14 +71,14 @@ fn hue(kind: &str) -> u16 {
 
 /// The shade behind the rows while a fault is active.
 fn band(from_ns: u64, to_ns: u64, fault: &FaultEntry, axis: Axis) -> Value {
-    context! { place => Serde(axis.interval(from_ns, to_ns)), hue => hue(&fault.fault) }
+    context! { interval => Serde(axis.interval(from_ns, to_ns)), hue => hue(&fault.fault) }
 }
 
 fn phases(contents: &Contents<'_>, axis: Axis) -> Value {
     let bar = |phase: &Phase| {
         let label = visible(&phase.name);
         let about = format!("{label}: {} to {}", seconds(phase.start_ns), seconds(phase.end_ns));
-        context! { place => Serde(axis.interval(phase.start_ns, phase.end_ns)), label, about }
+        context! { interval => Serde(axis.interval(phase.start_ns, phase.end_ns)), label, about }
     };
     contents.phases().iter().filter(|phase| phase.end_ns > phase.start_ns).map(bar).collect()
 }
@@ -88,7 +88,7 @@ fn anomalies(findings: &Findings) -> Value {
     let marks = findings.periods().into_iter().rev().map(|(finding, kind, period)| {
         let (from, to) = (seconds(period.from_ns), seconds(period.to_ns));
         let about = format!("{finding}. {}: {from} to {to}", visible(kind));
-        context! { place => Serde(period.place), about, finding }
+        context! { interval => Serde(period.interval), about, finding }
     });
     marks.collect()
 }
@@ -107,7 +107,7 @@ fn unlisted_anomalies(contents: &Contents<'_>, findings: &Findings, axis: Axis) 
         for op in indexes.filter_map(|index| contents.operation(index)).filter(|_| contents.has_times()) {
             let ns = op.start_ns();
             let about = format!("{}, not listed: {}", visible(&anomaly.kind), seconds(ns));
-            let mark = context! { place => Serde(axis.interval(ns, ns)), about, op => op.index };
+            let mark = context! { interval => Serde(axis.interval(ns, ns)), about, op => op.index };
             marks.entry(ns / (axis.run_ns / PARTS).max(1)).or_insert(mark);
         }
     }
@@ -131,7 +131,7 @@ fn band_labels(windows: &[((u64, u64), &FaultEntry)], axis: Axis) -> Value {
         let kinds: Vec<_> = kinds.into_iter().map(|(kind, _)| kind).collect();
         let label = if let [fault] = faults[..] { title(fault) } else { kinds.join(", ") };
         let about = format!("{}: {} to {}", titles(&faults), seconds(from), seconds(to));
-        context! { place => Serde(axis.interval(from, to)), label, about, hue => hue(&faults[0].fault) }
+        context! { interval => Serde(axis.interval(from, to)), label, about, hue => hue(&faults[0].fault) }
     };
     stretches.into_iter().map(label).collect()
 }
@@ -146,7 +146,7 @@ fn outage(outage: &Outage, axis: Axis) -> Value {
     let interval = axis.interval(outage.start_ns, outage.end_ns);
     let label =
         format!("outage of {}{}", duration(outage.length_ns), if outage.is_over { "" } else { " so far" });
-    context! { place => Serde(interval), label, about => visible(&outage.explanation) }
+    context! { interval => Serde(interval), label, about => visible(&outage.explanation) }
 }
 
 /// The tracks of each kind of fault, with several for a kind whose faults overlap. A fault that never began is drawn at
@@ -157,7 +157,7 @@ fn fault_tracks(contents: &Contents<'_>, axis: Axis) -> Value {
         let words: Vec<_> =
             fault.particular().into_iter().chain(fault.targets.iter().map(String::as_str)).collect();
         let window = context! {
-            place => Serde(axis.interval(from, to)),
+            interval => Serde(axis.interval(from, to)),
             label => visible(&(words.join(" ") + fault.reach())),
             about => visible(&about_fault(fault, axis.run_ns)),
             outcome => outcome_name(fault),
@@ -203,7 +203,7 @@ fn marks(windows: &[((u64, u64), &FaultEntry)], axis: Axis) -> Value {
         let label = visible(fault.particular().unwrap_or_default());
         let until = if to > from { format!(" to {}", seconds(to)) } else { String::new() };
         let about = format!("mark {label}: {}{until}", seconds(from));
-        context! { place => Serde(axis.interval(from, to)), label, about }
+        context! { interval => Serde(axis.interval(from, to)), label, about }
     };
     windows.iter().filter(|(_, fault)| fault.fault == TOLD).map(mark).collect()
 }
@@ -235,7 +235,7 @@ fn recoveries(contents: &Contents<'_>, axis: Axis) -> Value {
         let about = format!("healed at {}; every partition through every node: {words}", seconds(healed));
         let [interval, after] =
             [(healed, end), (end, next_heal)].map(|(from, to)| Serde(axis.interval(from, to)));
-        context! { place => interval, label, about, after }
+        context! { interval, label, about, after }
     });
     measured.collect()
 }
@@ -260,7 +260,7 @@ fn leader_track(partition: &str, tenures: &[&Tenure], axis: Axis) -> Value {
         rows = rows.max(row + 1);
         let node = visible(&tenure.node);
         let about = format!("{node} {led} from {} to {}", seconds(tenure.from_ns), seconds(tenure.to_ns));
-        context! { place => Serde(axis.interval(tenure.from_ns, tenure.to_ns)), node, about, row }
+        context! { interval => Serde(axis.interval(tenure.from_ns, tenure.to_ns)), node, about, row }
     });
     let claims: Value = claims.collect();
     context! { partition, rows, claims }
@@ -276,11 +276,11 @@ fn strip((what, name, part): (&str, &String, &Part), axis: Axis) -> Value {
         let interval = Serde(axis.interval(from * part.second_ns, to * part.second_ns));
         match chunk[0] {
             Second::Unasked => {}
-            Second::Served => runs.push(context! { place => interval, state => "served" }),
+            Second::Served => runs.push(context! { interval, state => "served" }),
             Second::Refused => {
                 let about =
                     format!("{} s with failed requests", (to - from) * (part.second_ns / 1_000_000_000));
-                runs.push(context! { place => interval, state => "refused", about });
+                runs.push(context! { interval, state => "refused", about });
             }
         }
         from = to;

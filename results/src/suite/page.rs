@@ -65,7 +65,7 @@ impl Summary {
 
 #[derive(Debug, Serialize)]
 struct RowView {
-    place: usize,
+    number: usize,
     name: String,
     /// The verdict's CSS class: its name, `measured` or `waiting`.
     style: &'static str,
@@ -126,7 +126,7 @@ fn row_view(suite: &SuiteFile, row: &Row, number: usize, promises: &[String]) ->
     });
     let (unexpected, known): (Vec<&Run>, Vec<&Run>) = row.runs.iter().partition(|run| run.fails());
     RowView {
-        place: number,
+        number,
         name: row.name.clone(),
         style,
         sign: if style == "measured" { "·" } else { row.verdict.map_or("–", Verdict::sign) },

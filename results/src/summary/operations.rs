@@ -66,7 +66,7 @@ pub(super) fn excerpt(contents: &Contents<'_>, check: &str, anomaly: &Anomaly) -
     let mut rows = Vec::new();
     for op in &shown {
         let call = snapshot(op).filter(|_| is_of_bank).unwrap_or_else(|| call(op, anomaly));
-        let mut cells = vec![start(op, contents.has_times()), who(op), place(op), call];
+        let mut cells = vec![start(op, contents.has_times()), who(op), location(op), call];
         let notes: Vec<_> = outcome(op).into_iter().chain(remark(op, &shown, &roles)).collect();
         cells.push(notes.join("  "));
         rows.push(cells);
@@ -130,7 +130,7 @@ fn start(op: &Operation<'_>, has_times: bool) -> String {
 }
 
 /// The node that the operation went through, after its region if it has one. Empty if neither is known.
-fn place(op: &Operation<'_>) -> String {
+fn location(op: &Operation<'_>) -> String {
     let region = op.invocation.extra().region.as_ref().map(ToString::to_string);
     let names: Vec<_> = region.into_iter().chain(op.node().map(str::to_owned)).collect();
     clipped(&names.join(" "))

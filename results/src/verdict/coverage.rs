@@ -209,7 +209,7 @@ mod tests {
     }
 
     #[test]
-    fn what_ended_the_load_is_told_with_what_it_cost() {
+    fn what_ended_the_load_is_reported_with_what_it_cost() {
         let kill = FaultCoverage { installed: 1, invoked: 9, unreached: 2 };
         let cut = Cut {
             by: "the cap of 400 requests".to_owned(),

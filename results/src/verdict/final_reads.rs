@@ -113,7 +113,7 @@ mod tests {
     }
 
     #[test]
-    fn one_key_in_twenty_is_told_and_no_more() {
+    fn one_key_in_twenty_is_reported_and_no_more() {
         let ending = |keys, unanswered, unasked| Ending {
             keys,
             unanswered,

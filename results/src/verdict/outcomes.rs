@@ -314,7 +314,7 @@ mod tests {
     }
 
     #[test]
-    fn failures_are_told_by_reason_and_not_by_key() {
+    fn failures_are_reported_by_reason_and_not_by_key() {
         let said = |words: &str| json!(["ValidationException", words]);
         let mut events = [
             ended("cas", EventType::Fail, json!("condition-failed"), 2),

@@ -116,7 +116,7 @@ mod tests {
     }
 
     #[test]
-    fn a_kind_with_few_places_does_not_decide() {
+    fn a_kind_with_few_sites_does_not_decide() {
         let few = |positions| {
             measured(&[("linearizable", &[("delete-undone", tally(positions, 0, &[("concurrent", 19)]))])])
         };

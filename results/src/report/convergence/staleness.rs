@@ -103,21 +103,21 @@ fn by_age(ages: &[AgeHistogram<'_>]) -> Table {
 }
 
 /// The base-2 logarithm of a time in microseconds, which is its unscaled position on the axis.
-fn place(us: u64) -> f64 {
+fn log_position(us: u64) -> f64 {
     (us.max(1) as f64).log2()
 }
 
 fn chart(ages: &[AgeHistogram<'_>]) -> Option<Chart> {
     let all = || ages.iter().take(CURVES_MAX).flat_map(AgeHistogram::buckets);
-    let first = all().map(|(from, ..)| place(from)).reduce(f64::min)?;
-    let last = all().map(|(_, below, ..)| place(below)).reduce(f64::max)?;
+    let first = all().map(|(from, ..)| log_position(from)).reduce(f64::min)?;
+    let last = all().map(|(_, below, ..)| log_position(below)).reduce(f64::max)?;
     if last <= first {
         return None;
     }
     let chance = |reads: u64, stale: u64| stale as f64 / reads as f64 * 100.0;
     let most = all().map(|(_, _, reads, stale)| chance(reads, stale)).fold(1.0, f64::max);
     let top = nice(most).min(100.0);
-    let x = |us: u64| rounded((place(us) - first) / (last - first) * WIDTH);
+    let x = |us: u64| rounded((log_position(us) - first) / (last - first) * WIDTH);
     let curve = |ages: &AgeHistogram<'_>| {
         let mut path = String::new();
         let mut before = None;
@@ -132,8 +132,9 @@ fn chart(ages: &[AgeHistogram<'_>]) -> Option<Chart> {
         }
         Curve { name: ages.kind.to_owned(), path }
     };
-    let decades =
-        (0..11).map(|power| 10_u64.pow(power)).filter(|&us| first <= place(us) && place(us) <= last);
+    let decades = (0..11)
+        .map(|power| 10_u64.pow(power))
+        .filter(|&us| first <= log_position(us) && log_position(us) <= last);
     let moment = |us: u64| Tick { at: rounded(x(us) / WIDTH * 100.0), label: round_duration(us * 1_000) };
     Some(Chart {
         about: format!(

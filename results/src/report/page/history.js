@@ -292,15 +292,15 @@ function sortNames(names, column, first = 0) {
   const order = [...names.keys()].slice(first), rank = new Uint32Array(names.length);
   const { compare } = new Intl.Collator("en", { numeric: true });
   if (names.length <= SORTED_NAMES_MAX) order.sort((a, b) => compare(names[a], names[b]));
-  order.forEach((id, place) => { rank[id] = place; });
+  order.forEach((id, index) => { rank[id] = index; });
   for (let p = 0; p < column.length; p++) column[p] = rank[column[p]];
   return { names: order.map(id => names[id]), rank };
 }
 
 /** Like `sortNames`, for names that repeat. @param {string[]} names @param {Uint32Array} column @returns {string[]} */
 function mergeNames(names, column) {
-  const distinct = [...new Set(names)].sort(), places = new Map(distinct.map((name, place) => [name, place]));
-  const rank = names.map(name => places.get(name) ?? 0);
+  const distinct = [...new Set(names)].sort(), ranks = new Map(distinct.map((name, index) => [name, index]));
+  const rank = names.map(name => ranks.get(name) ?? 0);
   for (let p = 0; p < column.length; p++) column[p] = rank[column[p]];
   return distinct;
 }

@@ -15,7 +15,7 @@ use crate::text::words::{clipped, join_and, seconds};
 pub(super) struct Missing {
     pub(super) writes: Vec<Write>,
     /// How many more such writes are not listed.
-    untold: usize,
+    omitted: usize,
     /// Whether any write has a version. The column is hidden otherwise.
     versions: bool,
     /// Whether any write fills the column `known`.
@@ -78,7 +78,7 @@ pub(super) fn missing(
         faults: writes.iter().any(|write| !write.meanwhile.is_empty()),
         forgetful: compared.may_forget && !writes.is_empty(),
         writes,
-        untold: compared.omitted,
+        omitted: compared.omitted,
     }
 }
 
@@ -215,7 +215,7 @@ pub(super) mod tests {
     }
 
     #[test]
-    fn few_are_told_and_those_that_matter_first() {
+    fn few_are_listed_and_those_that_matter_first() {
         let mut history = HistoryBuilder::new().on("k");
         for n in 1..=20_u64 {
             history = dressed(history.write(0, n), "n1", json!(format!("n1/1:{n}")), json!({"n1/1": n}));
@@ -223,7 +223,7 @@ pub(super) mod tests {
         history = dressed(replica(history, 3), "n1", json!("n1/1:3"), json!({"n1/1": 20}));
         history = dressed(replica(history, ()), "n2", json!(""), json!({}));
         let missing = found(&history.events(), &[0]);
-        assert_eq!((missing.writes.len(), missing.untold), (8, 12));
+        assert_eq!((missing.writes.len(), missing.omitted), (8, 12));
         let versions: Vec<_> = missing.writes.iter().map(|w| w.version.as_str()).collect();
         assert_eq!(versions[..3], ["n1/1:1", "n1/1:3", "n1/1:15"]);
     }

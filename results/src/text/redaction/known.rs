@@ -114,14 +114,14 @@ impl SecretSet {
     /// `password`, or as a URL's password.
     #[must_use]
     pub fn redact(&self, text: &str) -> String {
-        replaced(text, self.places(text)).into_owned()
+        replaced(text, self.secret_ranges(text)).into_owned()
     }
 
     /// Redacts a command that was made by filling a template with these secrets. A template can put a secret anywhere, so short
     /// secrets are also redacted wherever they are a whole word. The process-wide secrets are redacted too.
     #[must_use]
     pub fn redact_filled(&self, command: &str) -> String {
-        let mut ranges = self.places(command);
+        let mut ranges = self.secret_ranges(command);
         for secret in &self.short {
             let found = command.match_indices(secret.as_str()).map(|(at, _)| at..at + secret.len());
             ranges.extend(found.filter(|range| is_whole_value(command, range)));
@@ -137,7 +137,7 @@ impl SecretSet {
     }
 
     /// The byte ranges of `text` that must be redacted.
-    fn places(&self, text: &str) -> Vec<Range<usize>> {
+    fn secret_ranges(&self, text: &str) -> Vec<Range<usize>> {
         let mut ranges: Vec<_> = self.long.iter().flat_map(|pattern| pattern.find(text)).collect();
         for secret in self.short.iter().filter(|secret| text.contains(*secret)) {
             let supplied = named_values(text).into_iter().chain(url_passwords(text));

@@ -162,18 +162,18 @@ impl Pages {
 
     /// The position at which a Query of the table should have returned the item `key`, going by the order of sort keys.
     /// `None` for a Scan or a Query of an index, or if the position is ambiguous.
-    pub(super) fn place_in_query(&self, key: &str) -> Option<ItemPosition> {
+    pub(super) fn position_in_query(&self, key: &str) -> Option<ItemPosition> {
         let (pk, sk) = key.rsplit_once('/')?;
         let first = self.list.first().filter(|page| page.is_query && page.request["IndexName"].is_null())?;
         let missing = Item { sk: sk.to_owned(), ..Item::default() };
         let covers = |page: &Page| page.partition.as_ref().is_none_or(|own| own == pk);
-        self.place(covers, |item| (item.pk == pk).then(|| first.precedes(item, &missing)))
+        self.find_position(covers, |item| (item.pk == pk).then(|| first.precedes(item, &missing)))
     }
 
     /// The position at which the Scan `read` should have returned the item `key`, and the other Scan from which it was
     /// inferred. A Scan has no documented order, so this uses the nearest Scan with the same `TotalSegments` that
     /// returned the item and determines a position. `None` if there is none.
-    pub(super) fn place_in_scan<'h>(
+    pub(super) fn position_in_scan<'h>(
         &self,
         key: &str,
         read: &Operation<'_>,
@@ -197,7 +197,10 @@ impl Pages {
             let is_before: BTreeMap<_, _> =
                 in_segment.map(|(at, item)| (&item.key, at < position)).collect_tree();
             Some((
-                self.place(|own| own.segment == page.segment, |item| is_before.get(&item.key).copied())?,
+                self.find_position(
+                    |own| own.segment == page.segment,
+                    |item| is_before.get(&item.key).copied(),
+                )?,
                 scan,
             ))
         })
@@ -208,7 +211,7 @@ impl Pages {
     /// `covers` selects the pages that could hold the item. `is_before` says whether another item precedes it, or
     /// returns `None` if that is unknown. The result is `None` if the answers contradict each other or allow several
     /// positions.
-    fn place(
+    fn find_position(
         &self,
         covers: impl Fn(&Page) -> bool,
         is_before: impl Fn(&Item) -> Option<bool>,

@@ -188,8 +188,8 @@ impl PageFinding<'_> {
             let predicate = format!("{verb} {name} = {}, and {when}.", json(value));
             evidence.push(Evidence { link: Link::to(op), predicate });
         }
-        let mut position = pages.place_in_query(key);
-        if let Some((gap, scan)) = pages.place_in_scan(key, read, self.subject.contents.operations) {
+        let mut position = pages.position_in_query(key);
+        if let Some((gap, scan)) = pages.position_in_scan(key, read, self.subject.contents.operations) {
             let predicate = format!("at {} returned it at the marked place.", seconds(scan.start_ns()));
             evidence.push(Evidence { link: Link::to(scan), predicate });
             position = Some(gap);

@@ -6,7 +6,7 @@ import { enableControls, showOperations } from "./controls.js";
 import { elements, required, targetOf } from "./dom.js";
 import { Explorer } from "./explorer.js";
 import { enableCopyButtons, enableFindingList } from "./findings.js";
-import { goTo, isCurrentView, rememberPlaces, revealTarget } from "./navigation.js";
+import { goTo, isCurrentView, rememberScrollPositions, revealTarget } from "./navigation.js";
 
 /** Shows what the fragment names: an operation, an element such as a finding, or a state. @param {Explorer} explorer */
 function followAddress(explorer) {
@@ -63,7 +63,7 @@ document.documentElement.classList.add("scripted");
 document.addEventListener("DOMContentLoaded", async () => {
   enableCopyButtons();
   enableFindingList();
-  rememberPlaces();
+  rememberScrollPositions();
   window.addEventListener("hashchange", revealTarget);
   revealTarget();
   const ready = await startExplorer().then(() => "true", reportFailure);

@@ -60,10 +60,10 @@ let firstPart;
 /** Shows the element that the address names, or else what the page opens on. */
 export function revealTarget() {
   firstPart ??= elements(".view.current article.current")[0] ?? required(".view.current", HTMLElement);
-  const id = location.hash.slice(1), target = document.getElementById(id), place = history.state?.scrollY;
-  if (target && place === undefined) goTo(target); else reveal(target ?? firstPart);
-  if (place !== undefined) {
-    window.scrollTo(0, place);
+  const id = location.hash.slice(1), target = document.getElementById(id), savedScroll = history.state?.scrollY;
+  if (target && savedScroll === undefined) goTo(target); else reveal(target ?? firstPart);
+  if (savedScroll !== undefined) {
+    window.scrollTo(0, savedScroll);
     history.replaceState(null, "");
   }
   const note = document.getElementById("missing-finding"), isMissing = !target && /^finding-\d+$/.test(id);
@@ -73,8 +73,8 @@ export function revealTarget() {
   if (isMissing) reveal(note);
 }
 
-/** Keeps the place from which a link is followed, for Back. The browser would restore it before its view is shown again. */
-export function rememberPlaces() {
+/** Keeps the scroll position at a click on a link, for Back. The browser would restore it before its view is shown again. */
+export function rememberScrollPositions() {
   document.addEventListener("click", event => {
     const link = targetOf(event, "a[href^='#'], [data-show-from]");
     try {
