@@ -15,7 +15,7 @@ use parking_lot::Mutex;
 /// Different panics that are kept. Every worker may hit the same one.
 const KEPT: usize = 10;
 
-/// A list of panics, each as `panicked at PLACE: MESSAGE`.
+/// A list of panics, each as `panicked at LOCATION: MESSAGE`.
 #[derive(Clone, Default)]
 pub(crate) struct Panics(Arc<Mutex<Vec<String>>>);
 
@@ -51,8 +51,8 @@ pub(crate) fn watch() {
     HOOK.call_once(|| {
         let print = std::panic::take_hook();
         std::panic::set_hook(Box::new(move |panic| {
-            let place = panic.location().map(|place| format!(" at {place}")).unwrap_or_default();
-            let what = format!("panicked{place}: {}", panic.payload_as_str().unwrap_or("no message"));
+            let location = panic.location().map(|location| format!(" at {location}")).unwrap_or_default();
+            let what = format!("panicked{location}: {}", panic.payload_as_str().unwrap_or("no message"));
             let list = Panics::current();
             let mut panics = list.0.lock();
             if panics.len() < KEPT && !panics.contains(&what) {

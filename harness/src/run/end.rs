@@ -422,7 +422,7 @@ mod tests {
     }
 
     #[test]
-    fn results_know_the_words_for_what_was_told_and_for_an_only_partition() {
+    fn results_know_the_words_for_a_mark_and_for_an_only_partition() {
         assert_eq!(growler_results::plan::TOLD, growler_nemesis::TOLD);
         assert_eq!(growler_results::verdict::WHOLE, growler_workloads::probe::WHOLE);
     }

@@ -213,7 +213,7 @@ struct Written {
 impl toml_file::Document for Written {
     const KIND: FileKind = FileKind::Cluster;
 
-    fn place_of(key: &str, keys: &[&str]) -> Option<String> {
+    fn relocation(key: &str, keys: &[&str]) -> Option<String> {
         let is_at_top = keys == toml_file::keys_of::<Self>();
         let is_of_node = toml_file::keys_of::<WrittenNode>().contains(&key);
         (is_at_top && is_of_node).then(|| "it belongs under [node] or [nodes.NAME]".to_owned())

@@ -91,12 +91,12 @@ fn in_environment() -> SecretSet {
 
 fn add_variable(set: &mut SecretSet, name: &str, value: &str) {
     set.add_urls(value);
-    if is_secret(name) && !is_place(Path::new(value)) {
+    if is_secret(name) && !is_existing_path(Path::new(value)) {
         set.add(value);
     }
 }
 
 /// Whether `value` is an absolute path that exists. Such a value, like that of `SECRETS_DIR`, only says where secrets are.
-fn is_place(value: &Path) -> bool {
+fn is_existing_path(value: &Path) -> bool {
     value.is_absolute() && value.exists()
 }

@@ -12,7 +12,7 @@ pub(crate) trait Document: DeserializeOwned {
     const KIND: FileKind;
 
     /// Advice on where a key belongs, if it is valid in another section than the one whose valid keys are `keys`.
-    fn place_of(key: &str, keys: &[&str]) -> Option<String>;
+    fn relocation(key: &str, keys: &[&str]) -> Option<String>;
 }
 
 pub(crate) fn read<T: Document>(name: &str, text: &str) -> anyhow::Result<T> {
@@ -36,7 +36,7 @@ fn with_hint<T: Document>(message: &str) -> Option<String> {
     }
 
     let key = unknown.strip_prefix("unknown field `")?;
-    let relocation = T::place_of(key, &names).or_else(|| place_at_top::<T>(key));
+    let relocation = T::relocation(key, &names).or_else(|| relocation_to_top::<T>(key));
     let similar = hint::question("", &hint::suggestions(Topic::Key, key, &names));
     let advice = relocation.or(similar).unwrap_or_else(|| hint::available(Topic::Key, &names));
     Some(format!("unknown field `{key}`; {advice}"))
@@ -44,7 +44,7 @@ fn with_hint<T: Document>(message: &str) -> Option<String> {
 
 /// If `key` is a top-level key of `T`, returns the advice to move it there. Such a key becomes part of a section when it follows
 /// that section's header.
-pub(crate) fn place_at_top<T: Document>(key: &str) -> Option<String> {
+pub(crate) fn relocation_to_top<T: Document>(key: &str) -> Option<String> {
     keys_of::<T>()
         .contains(&key)
         .then(|| "it belongs at the top level of the file, outside any other section".to_owned())

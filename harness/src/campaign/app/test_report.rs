@@ -25,14 +25,14 @@ impl TestName {
     /// Tests whose names and suites are equal are numbered in the order of the report.
     pub(super) fn of_all(tests: &[ReportedTest]) -> Vec<Self> {
         let mut names: Vec<_> = tests.iter().map(Self::of).collect();
-        let mut places: HashMap<String, Vec<usize>> = HashMap::new();
-        for (place, name) in names.iter().enumerate() {
-            places.entry(name.full.clone()).or_default().push(place);
+        let mut indexes: HashMap<String, Vec<usize>> = HashMap::new();
+        for (index, name) in names.iter().enumerate() {
+            indexes.entry(name.full.clone()).or_default().push(index);
         }
 
-        for namesakes in places.into_values().filter(|places| places.len() > 1) {
-            for (number, place) in (1..).zip(namesakes) {
-                names[place].full = format!("{} #{number}", names[place].full);
+        for namesakes in indexes.into_values().filter(|indexes| indexes.len() > 1) {
+            for (number, index) in (1..).zip(namesakes) {
+                names[index].full = format!("{} #{number}", names[index].full);
             }
         }
         names

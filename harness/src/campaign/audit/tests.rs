@@ -417,7 +417,7 @@ fn a_known_defect_of_requests_covers_no_other_of_its_name() {
 }
 
 #[test]
-fn by_default_a_guarantee_is_kept_only_if_its_races_took_place() {
+fn by_default_a_guarantee_is_kept_only_if_its_races_occurred() {
     let mut runs = Runs::new().ended("upsert", Pass, &[]);
     let path = runs.directory.path().join("upsert/results.json");
     let mut results: Value = serde_json::from_slice(&std::fs::read(&path).unwrap()).unwrap();

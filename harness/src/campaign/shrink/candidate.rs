@@ -47,7 +47,7 @@ pub(super) fn select(faults: &[PlannedFault], indexes: &[usize]) -> Vec<PlannedF
             && let Some(like) = fields.get("like").and_then(Value::as_u64)
         {
             match sources.iter().position(|source| *source == like) {
-                Some(place) => _ = fields.insert("like".to_owned(), place.into()),
+                Some(position) => _ = fields.insert("like".to_owned(), position.into()),
                 None if fault.targets.is_empty() => continue,
                 None => _ = fields.remove("like"),
             }

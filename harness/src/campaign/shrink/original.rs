@@ -243,8 +243,8 @@ impl Original {
             .and_then(|history| history.around(self.results.as_ref()?).ok())
             .unwrap_or_default();
         let time = |found: &Anomaly| {
-            let place = events.binary_search_by_key(found.ops.iter().max()?, |event| event.index).ok()?;
-            Some(events[place].time.saturating_sub(self.main_start_ns))
+            let position = events.binary_search_by_key(found.ops.iter().max()?, |event| event.index).ok()?;
+            Some(events[position].time.saturating_sub(self.main_start_ns))
         };
         let found = self.results.iter().flat_map(anomalies).filter(|found| admits(anomaly, &found.kind));
         let of_nodes = self.node_failures.iter().filter(|(kind, _)| admits(anomaly, kind));
@@ -306,8 +306,8 @@ fn locate_files(arguments: &mut Arguments, test: &TestFile, run: &Path) {
     let run = here.join(run);
     for name in arguments.paths() {
         let Some(file) = arguments.get(name) else { continue };
-        let places = then.into_iter().chain([&*here]).chain(compat::working_directories(&run));
-        if let Some(found) = places.map(|place| place.join(file)).find(|path| path.is_file()) {
+        let directories = then.into_iter().chain([&*here]).chain(compat::working_directories(&run));
+        if let Some(found) = directories.map(|directory| directory.join(file)).find(|path| path.is_file()) {
             arguments.set(name, &found.display());
         }
     }

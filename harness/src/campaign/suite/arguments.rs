@@ -3,7 +3,7 @@
 use anyhow::{Context, anyhow, bail};
 use serde_json::{Value, json};
 
-use super::file::{RESERVED, place_outside_options};
+use super::file::{RESERVED, relocation_outside_options};
 use super::matrix::{FlatOptions, PlannedRow, table_entry};
 use crate::spec::{Arguments, TIME_DEFAULT, TestOptions, TestSpec, What, unknown_option};
 
@@ -26,8 +26,8 @@ pub(super) fn checked(row: &PlannedRow, seeds: &[u64], allows_untimed: bool) -> 
     Ok(arguments)
 }
 
-/// Adds the place of the mistake to a row's error: the line of an option that fails alone in the same way, or else the
-/// row's. A mistake in the command line's `overrides` has no place in the file.
+/// Adds the location of the mistake to a row's error: the line of an option that fails alone in the same way, or else the
+/// row's. A mistake in the command line's `overrides` has no location in the file.
 pub(super) fn locate(
     error: anyhow::Error,
     file: &str,
@@ -72,8 +72,8 @@ pub(super) fn written(options: &FlatOptions) -> anyhow::Result<Arguments> {
             bail!("{name} is not allowed in a row: {why}");
         }
         if TestOptions::definition(name).is_none() {
-            match place_outside_options(name) {
-                Some(place) => bail!("`{name}` is no option of `growler test`; {place}"),
+            match relocation_outside_options(name) {
+                Some(advice) => bail!("`{name}` is no option of `growler test`; {advice}"),
                 None => bail!(unknown_option("", name, &RESERVED.map(|(reserved, _)| reserved))),
             }
         }

@@ -87,7 +87,7 @@ fn yes() -> bool {
 impl Document for File {
     const KIND: FileKind = FileKind::Suite;
 
-    fn place_of(key: &str, keys: &[&str]) -> Option<String> {
+    fn relocation(key: &str, keys: &[&str]) -> Option<String> {
         if let Some((_, instead)) = RESERVED.iter().find(|(reserved, _)| *reserved == key) {
             return Some((*instead).to_owned());
         }
@@ -97,20 +97,20 @@ impl Document for File {
         } else if is_option && keys == keys_of::<Self>() {
             Some("it is an option of `growler test`: move it under [defaults]".to_owned())
         } else {
-            place_outside_options(key)
+            relocation_outside_options(key)
         }
     }
 }
 
 /// Where a key belongs that is the suite's own, and no option of a test.
-pub(super) fn place_outside_options(key: &str) -> Option<String> {
+pub(super) fn relocation_outside_options(key: &str) -> Option<String> {
     if key == "options" {
         return Some(
             "it belongs directly under [[test]], and options for all tests go under [defaults]".to_owned(),
         );
     }
     let in_test = keys_of::<Test>().contains(&key).then(|| "it belongs directly under [[test]]".to_owned());
-    in_test.or_else(|| toml_file::place_at_top::<File>(key))
+    in_test.or_else(|| toml_file::relocation_to_top::<File>(key))
 }
 
 impl File {

@@ -39,7 +39,7 @@ pub(super) struct PlannedRow {
     pub(super) origins: Origins,
 }
 
-/// The place of an option in the file.
+/// The location of an option in the file.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Origin {
     pub(super) line: usize,

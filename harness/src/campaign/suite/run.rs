@@ -110,14 +110,14 @@ fn jobs(suite: &SuiteFile) -> VecDeque<Job> {
     let rows = suite.rows.iter().enumerate();
     let all: Vec<_> =
         rows.flat_map(|(row, planned)| (0..planned.runs.len()).map(move |at| (row, at))).collect();
-    let job = |(place, &(row, at)): (usize, &(usize, usize))| {
+    let job = |(index, &(row, at)): (usize, &(usize, usize))| {
         let planned = &suite.rows[row];
         let Run { seed, counts_as, .. } = planned.runs[at];
         matches!(counts_as, None | Some(Verdict::Interrupted | Verdict::Environment)).then(|| Job {
             row,
             at,
             seed,
-            title: format!("{}/{}  {}, seed {seed}", place + 1, all.len(), planned.name),
+            title: format!("{}/{}  {}, seed {seed}", index + 1, all.len(), planned.name),
             measure: planned.measure.clone(),
             all_reads: planned.all_reads,
             stem: record::stem(suite, row, seed),

@@ -17,11 +17,11 @@ fn read(text: &str) -> Result<Ready, String> {
 }
 
 fn refused(text: &str, fragments: &[&str]) {
-    let Err(told) = read(text) else { panic!("this was taken: {text}") };
+    let Err(message) = read(text) else { panic!("this was taken: {text}") };
     for fragment in fragments {
-        assert!(told.contains(fragment), "`{fragment}` should be in: {told}");
+        assert!(message.contains(fragment), "`{fragment}` should be in: {message}");
     }
-    assert!(!told.contains('\n'), "on one line: {told}");
+    assert!(!message.contains('\n'), "on one line: {message}");
 }
 
 fn planned(text: &str) -> Vec<PlannedRow> {

@@ -155,11 +155,11 @@ impl Listener for Reporter {
 
     fn outage_ends(&self, outage: &Outage, is_narrowed: bool) {
         let seconds = outage.began.elapsed().as_secs_f64();
-        let place = outage.endpoint.as_ref().map(|url| format!(" at {url}")).unwrap_or_default();
+        let at_endpoint = outage.endpoint.as_ref().map(|url| format!(" at {url}")).unwrap_or_default();
         let why = if is_narrowed {
             format!("some endpoints serve again after {seconds:.1} s; the others have their own alarms")
         } else {
-            format!("the outage is over after {seconds:.1} s{place}")
+            format!("the outage is over after {seconds:.1} s{at_endpoint}")
         };
         self.alarms.resolve(&key_of(outage), why);
     }

@@ -84,7 +84,7 @@ fn certificates_that_prove_nothing_are_a_defect_of_growler() {
 }
 
 #[test]
-fn one_proven_violation_is_enough_and_the_defect_is_told_beside_it() {
+fn one_proven_violation_is_enough_and_the_defect_is_reported_beside_it() {
     let results = tampered(|anomalies| anomalies[0].ops.truncate(1));
     assert_eq!(results.verdict, Verdict::Violation);
     let [violation, defect] = results.reasons.as_slice() else { panic!("{:?}", results.reasons) };
@@ -141,15 +141,15 @@ fn a_violation_that_is_not_confirmed_stands_and_says_why() {
     let found = &checked.checks()["linearizable"];
     assert_eq!(found.stats["certificates_undecided"], 2);
     for anomaly in &found.anomalies {
-        let told = "This is not confirmed: there is no verifier for this model.";
-        assert!(anomaly.explanation.ends_with(told), "{}", anomaly.explanation);
+        let remark = "This is not confirmed: there is no verifier for this model.";
+        assert!(anomaly.explanation.ends_with(remark), "{}", anomaly.explanation);
     }
     assert!(checked.remarks[0].text.contains("2 of 2"), "{:?}", checked.remarks);
     assert!(checked.findings().count() == 2 && checked.defects.is_empty());
 }
 
 #[test]
-fn what_no_verifier_looks_at_is_told_to_be_unconfirmed() {
+fn what_no_verifier_looks_at_is_reported_as_unconfirmed() {
     let checked = run_checks(growler_checker::checks_for("register", "sessions").unwrap(), "register");
     assert!(checked.findings().count() > 0 && checked.findings().all(|finding| finding.check == "sessions"));
     let remarks: Vec<_> = checked.remarks.iter().map(Note::to_string).collect();

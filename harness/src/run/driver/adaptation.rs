@@ -21,7 +21,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn odd_shapes_are_told_once_each_with_who_answered_so() {
+    fn odd_shapes_are_reported_once_each_with_who_answered_so() {
         assert_eq!(odd_shapes(&ShapeCounts::new()), None);
         let counts = ShapeCounts::from([
             (("DeleteItem", "no item"), 2),

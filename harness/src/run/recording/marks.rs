@@ -27,7 +27,7 @@ use crate::platform::with_socket;
 const SOCKET: &str = "marks.sock";
 
 /// The function name of the history event that ends an annotation.
-const END_TOLD: &str = "end-told";
+const END_OF_MARK: &str = "end-told";
 
 /// How long either side may take to send its line.
 const LINE_TIMEOUT: Duration = Duration::from_secs(5);
@@ -160,7 +160,7 @@ impl Annotations {
             event(TOLD);
         }
         if let Some(fault) = annotations.get_mut(&at).filter(|_| *part != Part::Begin) {
-            event(END_TOLD);
+            event(END_OF_MARK);
             fault.planned[1] = now;
             fault.actual = Some(fault.planned);
         }

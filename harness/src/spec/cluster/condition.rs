@@ -168,7 +168,7 @@ mod tests {
     }
 
     #[test]
-    fn a_page_is_asked_by_its_lines_or_by_a_place_in_its_json() {
+    fn a_page_is_asked_by_its_lines_or_by_a_path_in_its_json() {
         let metrics =
             "raft_state{group=\"1\",state=\"leader\"} 0\nraft_state{group=\"1\",state=\"follower\"} 1\n";
         let leads = r#"{ url = "http://x", line = ['state="leader"', "} 1"] }"#;

@@ -103,7 +103,7 @@ impl ClusterFile {
             "`leader-only` needs an endpoint for each node, unless it is \"requests\" and the top-level `endpoint` leads to the leader"
         );
 
-        let examples = self.distinct_places();
+        let examples = self.distinct_variables();
         for (node, variables) in self.nodes.values_mut().zip(examples) {
             if variables.fill(&node.endpoint).ok() != variables.fill(&template).ok() {
                 continue;
@@ -120,7 +120,7 @@ impl ClusterFile {
 
     fn common_endpoint(&self) -> Option<SharedEndpoint> {
         let mut urls = BTreeSet::new();
-        for (node, variables) in self.nodes.values().zip(self.distinct_places()) {
+        for (node, variables) in self.nodes.values().zip(self.distinct_variables()) {
             urls.insert(variables.fill(&node.endpoint).ok()?);
         }
 
@@ -133,7 +133,7 @@ impl ClusterFile {
     }
 
     /// Example variables in which two nodes differ wherever their real variables will, so that endpoints can be compared.
-    fn distinct_places(&self) -> Vec<Variables> {
+    fn distinct_variables(&self) -> Vec<Variables> {
         let mut members = Vec::new();
         for ((name, node), index) in self.nodes.iter().zip(1..) {
             let has_own_network = self.uses(Mechanism::Namespaces) || self.compose.is_some();

@@ -38,7 +38,7 @@ fn what_holds_of_all_nodes_is_written_once() {
 }
 
 #[test]
-fn a_mistake_is_told_with_its_line() {
+fn a_mistake_is_reported_with_its_line() {
     assert!(wrong(&THREE.replace("address.raft", "address.rft")).starts_with("three.toml:5: run: "));
     assert!(wrong(&THREE.replace("LEVEL =", "LEVEL")).starts_with("three.toml:9: "));
     assert!(wrong(&THREE.replace("ports", "prots")).contains("three.toml:4: unknown field `prots`"));

@@ -14,7 +14,7 @@ use crate::spec::{Lifecycle, Variables};
 
 impl Nodes {
     /// The template variables for the node's next start: those with which it joined the cluster, or else its initial ones.
-    fn current_place(&self, node: &str) -> Result<Variables, ClusterError> {
+    fn current_variables(&self, node: &str) -> Result<Variables, ClusterError> {
         Ok(self.changes.lock().joined.get(node).unwrap_or(self.variables(node)?).clone())
     }
 
@@ -24,7 +24,7 @@ impl Nodes {
         if is_restart {
             self.runner.starts(self.variables(node)?);
         }
-        agents.start(&self.runner, &self.current_place(node)?).await?;
+        agents.start(&self.runner, &self.current_variables(node)?).await?;
 
         match self.ready(node).await {
             // The node crashed after its restart. The heal itself worked, and the exit is evaluated at the end of the run.
@@ -56,7 +56,7 @@ impl Nodes {
 impl Processes for Nodes {
     async fn kill(&self, node: &str) -> Result<(), ClusterError> {
         if let Some(agents) = self.agents.get() {
-            return agents.stop(&self.runner, &self.current_place(node)?, false).await.map(drop);
+            return agents.stop(&self.runner, &self.current_variables(node)?, false).await.map(drop);
         }
 
         match self.lifecycle(node) {
@@ -83,7 +83,7 @@ impl Processes for Nodes {
             }
             _ => {
                 self.runner
-                    .start(&self.current_place(node)?)
+                    .start(&self.current_variables(node)?)
                     .await
                     .map_err(|why| error("start", node, &why))?;
                 if let Some(network) = &self.network {
@@ -148,7 +148,7 @@ impl Processes for Nodes {
 
     async fn shut_down(&self, node: &str) -> Result<Shutdown, ClusterError> {
         if let Some(agents) = self.agents.get() {
-            return agents.stop(&self.runner, &self.current_place(node)?, true).await;
+            return agents.stop(&self.runner, &self.current_variables(node)?, true).await;
         }
 
         if let Some(own) = self.file.nodes.get(node).filter(|_| self.is_ours(node)) {

@@ -52,7 +52,7 @@ impl Trial {
     pub(super) fn likeliest(&self, test: &Test, suspects: RuleSet, harmless: &Harmless<'_>) -> RuleSet {
         let last = self.last.filter(|_| *test == Test::Command);
         let guesses =
-            [last.as_slice(), self.at_place_of(test, harmless).unwrap_or_default(), &self.suspicious];
+            [last.as_slice(), self.suspects_by_order(test, harmless).unwrap_or_default(), &self.suspicious];
 
         let mut guesses =
             guesses.into_iter().map(|rules| &suspects & &RuleSet::from_iter(rules.iter().copied()));
@@ -61,15 +61,15 @@ impl Trial {
 
     /// If tests run one by one, they fail in the order of their deviations. The failures before and after that of a test
     /// then leave these for it.
-    fn at_place_of(&self, test: &Test, harmless: &Harmless<'_>) -> Option<&[usize]> {
+    fn suspects_by_order(&self, test: &Test, harmless: &Harmless<'_>) -> Option<&[usize]> {
         let order = self.run.report.failure_order.iter().map(|name| Test::Named(name.clone()));
         let order: Vec<_> = order.filter(|other| self.failed.contains(other)).collect();
-        let place = order.iter().position(|other| other == test)?;
+        let position = order.iter().position(|other| other == test)?;
 
         let forwards = self.suspicious.iter();
-        let start = deviations_taken(order[..place].iter(), forwards.clone(), harmless);
+        let start = deviations_taken(order[..position].iter(), forwards.clone(), harmless);
         let end = self.suspicious.len()
-            - deviations_taken(order[place + 1..].iter().rev(), forwards.rev(), harmless);
+            - deviations_taken(order[position + 1..].iter().rev(), forwards.rev(), harmless);
         // One deviation may have failed several tests.
         self.suspicious.get(start.min(end.saturating_sub(1))..end.max(start + 1).min(self.suspicious.len()))
     }
