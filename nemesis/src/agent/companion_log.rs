@@ -156,7 +156,7 @@ impl CompanionLog {
             }
             None if !companion.is_required => self.newcomers.push(arrival),
             None => match self.awaited.iter().position(|program| *program == companion.program) {
-                Some(place) => drop(self.awaited.remove(place)),
+                Some(index) => drop(self.awaited.remove(index)),
                 None => drop(self.awaited.pop()),
             },
         }

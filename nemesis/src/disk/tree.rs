@@ -37,7 +37,7 @@ pub(super) struct Inode {
     /// Whether a power loss could give it a name back.
     pub(super) restorable: bool,
     /// The directory and the name that it was created with, or renamed to.
-    pub(super) place: Option<(u64, OsString)>,
+    pub(super) location: Option<(u64, OsString)>,
     /// Of a directory.
     pub(super) entries: BTreeMap<OsString, u64>,
     /// Of a symbolic link.
@@ -60,7 +60,7 @@ impl Inode {
             links: 0,
             references: 0,
             restorable: false,
-            place: None,
+            location: None,
             entries: BTreeMap::new(),
             target: OsString::new(),
         }
@@ -167,17 +167,17 @@ impl Tree {
         if let Some(id) = entry.inode {
             let inode = self.get_mut(id)?;
             inode.links += 1;
-            inode.place = Some((entry.directory, entry.name.clone()));
+            inode.location = Some((entry.directory, entry.name.clone()));
         }
         if let Some(id) = before {
             let inode = self.get_mut(id)?;
             inode.links -= 1;
-            let was_its_place = inode
-                .place
+            let was_its_location = inode
+                .location
                 .as_ref()
                 .is_some_and(|(directory, name)| (*directory, name) == (entry.directory, &entry.name));
-            if was_its_place && inode.links > 0 {
-                self.get_mut(id)?.place = self.find_name(id);
+            if was_its_location && inode.links > 0 {
+                self.get_mut(id)?.location = self.find_name(id);
             }
         }
         Ok(Entry { inode: before, ..entry })
@@ -203,13 +203,13 @@ impl Tree {
 
     /// An inode, and the directories above the name that it has, or had last.
     pub(super) fn ancestry(&self, id: u64) -> impl Iterator<Item = u64> {
-        std::iter::successors(Some(id), |id| Some(self.inodes.get(id)?.place.as_ref()?.0))
+        std::iter::successors(Some(id), |id| Some(self.inodes.get(id)?.location.as_ref()?.0))
     }
 
     /// The path that an inode has, or had last.
     pub(super) fn path(&self, id: u64) -> PathBuf {
-        let places = self.ancestry(id).filter_map(|id| self.inodes.get(&id)?.place.as_ref());
-        Vec::from_iter(places.map(|(_, name)| name)).into_iter().rev().collect()
+        let locations = self.ancestry(id).filter_map(|id| self.inodes.get(&id)?.location.as_ref());
+        Vec::from_iter(locations.map(|(_, name)| name)).into_iter().rev().collect()
     }
 
     /// Every name of a regular file.

@@ -278,7 +278,7 @@ impl Volume {
 
     /// `O_TMPFILE`.
     pub(super) fn create_unnamed(&mut self, directory: u64, inode: Inode) -> u64 {
-        self.add(Inode { place: Some((directory, UNNAMED.into())), ..inode })
+        self.add(Inode { location: Some((directory, UNNAMED.into())), ..inode })
     }
 
     fn add(&mut self, mut inode: Inode) -> u64 {
@@ -293,10 +293,10 @@ impl Volume {
             return Err(Errno::EEXIST.into());
         }
         // Writes through the first name keep their site.
-        let first = self.tree.get(id)?.place.clone().filter(|_| self.tree.has_name(id));
+        let first = self.tree.get(id)?.location.clone().filter(|_| self.tree.has_name(id));
         self.operate(DiskCall::Create, id, &[(directory, name, Some(id))])?;
         if first.is_some() {
-            self.tree.get_mut(id)?.place = first;
+            self.tree.get_mut(id)?.location = first;
         }
         Ok(())
     }

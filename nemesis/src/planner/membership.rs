@@ -63,7 +63,7 @@ fn changes(request: &PlanRequest, cluster: &dyn Cluster) -> Result<Vec<PlannedFa
         return Err(PlanError::TooFewNodes { recipe: MEMBERSHIP.name, needed, nodes });
     }
     let slot = length / count;
-    let place = |((change, node), index): ((&str, &NodeName), u64)| {
+    let plan_change = |((change, node), index): ((&str, &NodeName), u64)| {
         // Early in its slot, since a change may outlast its window.
         let begin = start + index * slot + rng.random_range(0..=(slot - window) / 2);
         PlannedFault {
@@ -74,7 +74,7 @@ fn changes(request: &PlanRequest, cluster: &dyn Cluster) -> Result<Vec<PlannedFa
             ..PlannedFault::default()
         }
     };
-    Ok(all.zip(0..).map(place).collect())
+    Ok(all.zip(0..).map(plan_change).collect())
 }
 
 fn minimum(cluster: &dyn Cluster) -> usize {

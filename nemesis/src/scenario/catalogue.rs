@@ -366,14 +366,14 @@ impl BuiltInScenario {
     ) -> Scenario {
         let crashes: Vec<_> = [KILL, POWER_LOSS].into_iter().filter(|kind| settings.has_kind(kind)).collect();
         // Neighbours in the catalogue differ, so that one round has both kinds.
-        let place = SCENARIOS.iter().position(|other| other.name == self.name).unwrap_or(0);
+        let index = SCENARIOS.iter().position(|other| other.name == self.name).unwrap_or(0);
         // The later ones begin with their restart, so that the first round restarts a node while it is isolated.
         let variant_number = round + usize::from(self.group != Group::Main);
 
         let variant = Variant {
             settings,
             nodes,
-            crash: crashes.get((variant_number + place) % crashes.len().max(1)).unwrap_or(&KILL),
+            crash: crashes.get((variant_number + index) % crashes.len().max(1)).unwrap_or(&KILL),
             restarts: variant_number % 2 == 1 && !crashes.is_empty() && settings.allows_all_out(),
             round: variant_number,
             can_fail_over: expects_failover && nodes.len() >= 3,

@@ -89,8 +89,8 @@ impl Roles {
             Role::Followers => followers.collect(),
             Role::Minority => {
                 let mut present: Vec<_> = followers.collect();
-                let place = if out.is_empty() { present.len() } else { 0 };
-                present.insert(place, self.leader.clone());
+                let position = if out.is_empty() { present.len() } else { 0 };
+                present.insert(position, self.leader.clone());
                 present.retain(|node| !out.contains(node) && Some(node) != self.lagging.as_ref());
                 present.truncate(minority(self.order.len()));
                 present

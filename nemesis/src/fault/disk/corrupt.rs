@@ -86,8 +86,8 @@ impl Fault for Corrupt {
             true => self.kill.shut_down(stage).await?,
             false => self.kill.inject(stage).await?,
         };
-        for (node, place) in found.targets.iter().zip(0..) {
-            let changes = stage.corrupt(node, self.damage, self.seed.wrapping_add(place)).await?;
+        for (node, index) in found.targets.iter().zip(0..) {
+            let changes = stage.corrupt(node, self.damage, self.seed.wrapping_add(index)).await?;
             self.changes.insert(node.clone(), changes);
         }
         Ok(found)

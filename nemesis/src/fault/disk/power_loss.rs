@@ -83,8 +83,8 @@ struct PowerLoss {
 impl PowerLoss {
     async fn cut_power(&mut self, nodes: &[NodeName], stage: &Stage) -> Result<(), ClusterError> {
         stage.begin_power_loss(nodes);
-        let cuts = nodes.iter().zip(0..).map(|(node, place)| {
-            let tear = self.fields.tear.map(|seed| seed.wrapping_add(place));
+        let cuts = nodes.iter().zip(0..).map(|(node, index)| {
+            let tear = self.fields.tear.map(|seed| seed.wrapping_add(index));
             async move {
                 let before = counters::read(stage, node, &LOSSES);
                 stage.cut_power(node, tear).await?;

@@ -91,8 +91,8 @@ impl Aim {
     fn pick_running(&self, mut nodes: Vec<NodeName>, stage: &Stage) -> Option<NodeName> {
         let processes = stage.cluster().processes()?;
         nodes.retain(|node| processes.state(node) != ProcessState::Dead);
-        let place = self.pick.checked_rem(nodes.len())?;
-        nodes.into_iter().nth(place)
+        let index = self.pick.checked_rem(nodes.len())?;
+        nodes.into_iter().nth(index)
     }
 }
 

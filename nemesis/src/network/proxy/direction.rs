@@ -60,8 +60,8 @@ impl Direction {
     }
 
     pub(super) fn set_flaw(&self, flaw: Option<Flaw>) {
-        let place = flaw.and_then(|flaw| (1..).zip(FLAWS).find(|(_, known)| *known == flaw));
-        self.flaw.store(place.map_or(0, |(place, _)| place), Ordering::SeqCst);
+        let number = flaw.and_then(|flaw| (1..).zip(FLAWS).find(|(_, known)| *known == flaw));
+        self.flaw.store(number.map_or(0, |(number, _)| number), Ordering::SeqCst);
         self.changed.notify_waiters();
     }
 

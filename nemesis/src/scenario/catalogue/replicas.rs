@@ -69,10 +69,10 @@ pub const REPLICA_SCENARIOS: &[BuiltInScenario] = &[
 fn skewed_clocks(variant: &Variant<'_>) -> Vec<Step> {
     let middle = variant.nodes.len() as i64 / 2;
     let mut clocks = Map::new();
-    for (node, place) in variant.nodes.iter().zip(0..).filter(|(_, place)| *place != middle) {
+    for (node, index) in variant.nodes.iter().zip(0..).filter(|(_, index)| *index != middle) {
         clocks.insert(
             node.clone(),
-            json!(ClockSetting { offset_ns: (place - middle) * SKEW_NS, drift_ppm: 0 }),
+            json!(ClockSetting { offset_ns: (index - middle) * SKEW_NS, drift_ppm: 0 }),
         );
     }
     vec![Step::inject(CLOCK, All).with(json!({ "clocks": clocks })).hold(SKEW_TIME), Step::wait(Read)]
@@ -102,8 +102,8 @@ fn away_during_deletes(&Variant { settings, crash, restarts, .. }: &Variant<'_>)
 /// replicas have finished.
 fn uneven_links(&Variant { settings, nodes, crash, restarts, .. }: &Variant<'_>) -> Vec<Step> {
     let mut links = Grudge::new();
-    for (place, sender) in nodes.iter().enumerate().take(2) {
-        for receiver in &nodes[place + 1..] {
+    for (index, sender) in nodes.iter().enumerate().take(2) {
+        for receiver in &nodes[index + 1..] {
             links.entry(receiver.clone()).or_default().insert(sender.clone());
         }
     }

@@ -34,8 +34,8 @@ struct Rank {
     time_of_family: Duration,
     is_site: bool,
     tries: u32,
-    /// Its place in the list. Sites with the same call share one.
-    place: usize,
+    /// Its position in the list. Sites with the same call share one.
+    position: usize,
 }
 
 impl Goals {
@@ -136,14 +136,14 @@ impl Goals {
                 time_of_family: self.spent.on_sites,
                 is_site: true,
                 tries: goal.tries,
-                place: site.call as usize,
+                position: site.call as usize,
             },
             _ => Rank {
                 cost,
                 time_of_family: self.spent.total - self.spent.on_sites,
                 is_site: false,
                 tries: goal.tries,
-                place: index,
+                position: index,
             },
         }
     }

@@ -69,8 +69,8 @@ fn only_a_long_run_that_may_kill_all_nodes_opens_with_that() {
 
     for (simulation, expected) in [(long, vec![0]), (short, vec![]), (limited, vec![])] {
         let outcome = simulation.run();
-        let places = outcome.scenarios.iter().enumerate().filter(|(_, one)| one.name == "early-restart");
-        assert_eq!(Vec::from_iter(places.map(|(place, _)| place)), expected);
+        let restarts = outcome.scenarios.iter().enumerate().filter(|(_, one)| one.name == "early-restart");
+        assert_eq!(Vec::from_iter(restarts.map(|(index, _)| index)), expected);
         assert_eq!(outcome.obstacle("early-restart"), None);
     }
 }
