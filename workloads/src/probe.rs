@@ -29,8 +29,8 @@ const MARK: &str = "alive";
 
 /// The time of a heartbeat.
 fn moment(mark: &Item) -> Result<i64, Failure> {
-    let told = mark.recorded("alive");
-    told.as_i64().ok_or_else(|| Failure::new("its heartbeat is not a timestamp", told.to_string()))
+    let heartbeat = mark.recorded("alive");
+    heartbeat.as_i64().ok_or_else(|| Failure::new("its heartbeat is not a timestamp", heartbeat.to_string()))
 }
 
 #[derive(Debug, Clone, Copy, Serialize)]

@@ -159,7 +159,7 @@ struct Unchanged<'a> {
 struct ListStep {
     list: Value,
     /// The partition key of its item.
-    place: String,
+    partition: String,
     work: Action,
 }
 
@@ -178,8 +178,8 @@ impl Lists {
             let list = step[1].clone();
             // An append that also reads its list has two steps.
             if found.iter().all(|other| other.list != list) {
-                let place = self.table.partition(&format!("l{list}")).into_owned();
-                found.push(ListStep { list, place, work: Action::of(step) });
+                let partition = self.table.partition(&format!("l{list}")).into_owned();
+                found.push(ListStep { list, partition, work: Action::of(step) });
             }
         }
         found
@@ -187,7 +187,7 @@ impl Lists {
 
     async fn read(&self, client: &Client, node: usize, steps: &[ListStep]) -> Answer<Value> {
         if let [step] = steps {
-            let request = self.table.get(self.table.only(&step.place), true);
+            let request = self.table.get(self.table.only(&step.partition), true);
             return client.send(node, &request).await.map(|got| json!([self.shown(step, got.item.as_ref())]));
         }
         let gets: Vec<_> = steps.iter().map(|step| self.get(step)).collect();
@@ -201,7 +201,7 @@ impl Lists {
     }
 
     fn get<'a>(&'a self, step: &'a ListStep) -> TransactGetItem<'a, ItemKey<'a>> {
-        TransactGetItem::new(self.table.name(), self.table.only(&step.place))
+        TransactGetItem::new(self.table.name(), self.table.only(&step.partition))
     }
 
     /// The read step for the list in this item.
@@ -239,7 +239,7 @@ impl Lists {
     ) -> Append<'a> {
         Append {
             table_name: self.table.name(),
-            key: self.table.only(&step.place),
+            key: self.table.only(&step.partition),
             update_expression: self.kept.append(),
             expression_attribute_values: Pairs(values),
             return_values,
@@ -251,7 +251,7 @@ impl Lists {
             Action::Append(_) => Part::Update(self.append(step, values, None)),
             _ => Part::ConditionCheck(Unchanged {
                 table_name: self.table.name(),
-                key: self.table.only(&step.place),
+                key: self.table.only(&step.partition),
                 condition_expression: step.work.condition(),
                 expression_attribute_values: Pairs(values),
             }),
@@ -329,8 +329,8 @@ impl Binding for Lists {
 
     async fn set_up(&mut self, client: &Client) -> Result<(), PrepareError> {
         self.table.create(client).await?;
-        let place = self.table.partition("probe").into_owned();
-        let step = ListStep { list: Value::Null, place, work: Action::Append(1) };
+        let partition = self.table.partition("probe").into_owned();
+        let step = ListStep { list: Value::Null, partition, work: Action::Append(1) };
         let retrier = Retrier::new(client, self.name);
         retrier.ask(&TransactGetItems { transact_items: &[self.get(&step)] }).await?;
         let values = step.work.values(self.kept);
@@ -355,10 +355,10 @@ impl Binding for Lists {
             all if all.iter().any(|step| matches!(step.work, Action::Append(_))) => {
                 let token = self.tokens.next();
                 let answer = self.append_to_all(client, node, &steps, op, &token).await;
-                let took_place = matches!(answer.outcome, Outcome::Ok(_));
+                let committed = matches!(answer.outcome, Outcome::Ok(_));
                 let mut completion = answer.completion(op);
                 for other in &op.with {
-                    let ended = self.use_again(client, node, other, took_place.then_some(&token)).await;
+                    let ended = self.use_again(client, node, other, committed.then_some(&token)).await;
                     completion.with.push(ended);
                 }
                 return completion;

@@ -166,8 +166,8 @@ impl Banks {
     }
 
     fn account(&self, name: &str) -> Account {
-        let (bank, place) = self.accounts.locate(name);
-        Account { branch: self.branch(bank, place % BRANCHES), name: name.to_owned() }
+        let (bank, index) = self.accounts.locate(name);
+        Account { branch: self.branch(bank, index % BRANCHES), name: name.to_owned() }
     }
 
     async fn transfer(

@@ -96,16 +96,16 @@ impl Counters {
         via: Option<&str>,
         expects_item: bool,
     ) -> Result<(), PrepareError> {
-        let place = self.table.partition(PROBE);
-        let update = UpdateItem { return_values: None, ..self.addition(&place, via, &PROBE_VALUES) };
+        let partition = self.table.partition(PROBE);
+        let update = UpdateItem { return_values: None, ..self.addition(&partition, via, &PROBE_VALUES) };
         let retrier = Retrier::new(client, COUNTER.name());
         self.creation.set_up(client, &retrier, &self.table, &update, expects_item).await.map(drop)
     }
 
     /// Finds out whether an increment of an existing item returns its old image.
     async fn probe_images(&self, client: &Client) -> Result<Features, PrepareError> {
-        let place = self.table.partition(PROBE);
-        let update = self.addition(&place, Some(BY_SET), &PROBE_VALUES);
+        let partition = self.table.partition(PROBE);
+        let update = self.addition(&partition, Some(BY_SET), &PROBE_VALUES);
         let mut features = Features::default();
         for _ in 0..TRIES {
             let send = || client.send(client.home(), &update);
@@ -167,17 +167,17 @@ impl Binding for Counters {
 
     async fn invoke(&self, client: &Client, node: usize, op: &Invocation) -> Completion {
         let key = op.key_text();
-        let place = self.table.partition(&key);
+        let partition = self.table.partition(&key);
         if op.f == "read" {
-            let request = self.table.get(self.table.only(&place), true);
+            let request = self.table.get(self.table.only(&partition), true);
             return client.send(node, &request).await.map(|got| sum(got.item.as_ref())).completion(op);
         }
-        if let Err(failure) = self.creation.ensure(client, node, &self.table, &place).await {
+        if let Err(failure) = self.creation.ensure(client, node, &self.table, &partition).await {
             return Answer::<Value>::from(Outcome::Fail(failure)).completion(op);
         }
         let values = [(":d", Number(op.value.as_i64().unwrap_or_default())), (":none", Number(0))];
         let mut observed = None;
-        let answer = client.send(node, &self.addition(&place, op.via.as_deref(), &values)).await;
+        let answer = client.send(node, &self.addition(&partition, op.via.as_deref(), &values)).await;
         let answer = answer.map(|written: WriteOutput| {
             observed = has_images(&self.features).then(|| sum(written.attributes.as_ref()));
             op.value.clone()

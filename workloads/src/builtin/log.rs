@@ -72,12 +72,12 @@ impl LogGenerator {
     }
 
     fn operation(&mut self, client: u64) -> Invocation {
-        let place = self.rng.random_range(0..self.logs.len());
+        let slot = self.rng.random_range(0..self.logs.len());
         if self.rng.random() {
-            return self.append(place);
+            return self.append(slot);
         }
 
-        let log = &mut self.logs[place];
+        let log = &mut self.logs[slot];
         if self.rng.random_ratio(1, TAKEOVER_EVERY) {
             let furthest = log.positions.values().copied().max().unwrap_or(0);
             log.positions.insert(client, furthest);
@@ -85,9 +85,9 @@ impl LogGenerator {
         poll(&log.key, log.positions.get(&client).copied().unwrap_or(0))
     }
 
-    fn append(&mut self, place: usize) -> Invocation {
+    fn append(&mut self, slot: usize) -> Invocation {
         self.last_value += 1;
-        invocation("append", self.last_value.into()).on(self.logs[place].key.clone())
+        invocation("append", self.last_value.into()).on(self.logs[slot].key.clone())
     }
 }
 
@@ -119,8 +119,8 @@ impl Generator for LogGenerator {
     }
 
     fn next_write(&mut self, _: &Context) -> Next {
-        let place = self.rng.random_range(0..self.logs.len());
-        Next::Op(self.append(place))
+        let slot = self.rng.random_range(0..self.logs.len());
+        Next::Op(self.append(slot))
     }
 
     fn update(&mut self, event: &Event) {

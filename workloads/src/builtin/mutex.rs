@@ -101,9 +101,9 @@ impl Binding for Locks {
 
     async fn set_up(&mut self, client: &Client) -> Result<(), PrepareError> {
         self.table.create(client).await?;
-        let place = self.table.partition("probe").into_owned();
+        let partition = self.table.partition("probe").into_owned();
         let values = acquisition(0);
-        let (retrier, update) = (Retrier::new(client, MUTEX.name()), self.acquisition(&place, &values));
+        let (retrier, update) = (Retrier::new(client, MUTEX.name()), self.acquisition(&partition, &values));
         let written = self.creation.set_up(client, &retrier, &self.table, &update, true).await?;
         if token(&written).is_i64() {
             return Ok(());

@@ -421,15 +421,15 @@ impl Client {
         mishap: Mishap,
         delay: Duration,
     ) -> Result<Response<Bytes>, (Seen, String)> {
-        let told = |seen, what: &str| Err((seen, format!("{MADE}{what}")));
+        let fail = |seen, what: &str| Err((seen, format!("{MADE}{what}")));
         match mishap {
             Mishap::AnswerLost => {
                 self.exchange(node, headers, body).await?;
-                told(Seen::ConnectionLost, "the response was lost")
+                fail(Seen::ConnectionLost, "the response was lost")
             }
             Mishap::Late => {
                 self.send_later(node, headers, body, delay);
-                told(Seen::ConnectionLost, "the request is late")
+                fail(Seen::ConnectionLost, "the request is late")
             }
             Mishap::Twice => {
                 self.send_later(node, headers.clone(), body.clone(), delay);
@@ -437,13 +437,13 @@ impl Client {
                 if response.status().is_success() {
                     return Ok(response);
                 }
-                told(
+                fail(
                     Seen::ConnectionLost,
                     "a copy of the request is on its way, and may do what this one did not",
                 )
             }
-            Mishap::Error => told(Seen::InternalError, "the request was not sent"),
-            Mishap::Throttled => told(Seen::Service("ThrottlingException"), "the request was not sent"),
+            Mishap::Error => fail(Seen::InternalError, "the request was not sent"),
+            Mishap::Throttled => fail(Seen::Service("ThrottlingException"), "the request was not sent"),
         }
     }
 

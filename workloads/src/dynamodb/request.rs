@@ -318,12 +318,12 @@ request!(TransactGetItems<T>, ReadTransaction, TransactGetOutput);
 #[derive(Debug, Clone, Copy, Serialize)]
 #[serde(rename_all = "PascalCase")]
 pub struct TransactGetItem<'a, K> {
-    get: Place<'a, K>,
+    get: ItemAddress<'a, K>,
 }
 
 #[derive(Debug, Clone, Copy, Serialize)]
 #[serde(rename_all = "PascalCase")]
-struct Place<'a, K> {
+struct ItemAddress<'a, K> {
     table_name: &'a str,
     key: K,
 }
@@ -331,7 +331,7 @@ struct Place<'a, K> {
 impl<'a, K> TransactGetItem<'a, K> {
     /// Reads the item with this key.
     pub const fn new(table_name: &'a str, key: K) -> Self {
-        Self { get: Place { table_name, key } }
+        Self { get: ItemAddress { table_name, key } }
     }
 }
 

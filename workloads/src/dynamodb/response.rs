@@ -121,10 +121,10 @@ fn members(
 
 /// The message for a redirect. Requests go only to the endpoints that the user named.
 fn redirection(response: &Response<Bytes>) -> Option<String> {
-    let place = header(response.headers(), &LOCATION).filter(|_| response.status().is_redirection())?;
-    let place = beginning(place.split(['?', '#']).next().unwrap_or_default().as_bytes());
+    let location = header(response.headers(), &LOCATION).filter(|_| response.status().is_redirection())?;
+    let location = beginning(location.split(['?', '#']).next().unwrap_or_default().as_bytes());
     Some(format!(
-        "it redirects to {place}, and growler follows no redirects: use that endpoint if you mean it"
+        "it redirects to {location}, and growler follows no redirects: use that endpoint if you mean it"
     ))
 }
 

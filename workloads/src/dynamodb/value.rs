@@ -176,9 +176,12 @@ mod tests {
         let recorded = |value: Value| serde_json::from_value::<AttributeValue>(value).unwrap().recorded();
         let long = "é".repeat(LONGEST_TEXT);
         for value in [json!({ "S": long }), json!({ "N": long })] {
-            let told = recorded(value);
-            let told = told.as_str().unwrap();
-            assert!(told.starts_with('é') && told.ends_with("… (512 bytes)") && told.len() < 300, "{told}");
+            let shown = recorded(value);
+            let shown = shown.as_str().unwrap();
+            assert!(
+                shown.starts_with('é') && shown.ends_with("… (512 bytes)") && shown.len() < 300,
+                "{shown}"
+            );
         }
         assert_eq!(recorded(json!({"L": vec![json!({"N": "1"}); 5000]})), json!("a list of 5000 elements"));
         assert_eq!(recorded(json!({"N": "9".repeat(LONGEST_TEXT)})), json!("9".repeat(LONGEST_TEXT)));

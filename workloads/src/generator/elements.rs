@@ -79,8 +79,8 @@ impl ElementsGenerator {
     /// Removes one of the elements that are there, if there is one.
     fn remove(&mut self, key: &Key) -> Option<Invocation> {
         let present = self.present.get_mut(key)?;
-        let place = self.rng.random_range(0..present.len().max(1));
-        let element = *present.iter().nth(place)?;
+        let index = self.rng.random_range(0..present.len().max(1));
+        let element = *present.iter().nth(index)?;
         present.remove(&element);
         Some(invocation("remove", json!(element)))
     }

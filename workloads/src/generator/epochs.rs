@@ -43,7 +43,7 @@ pub(crate) struct Epochs<S> {
     life: Life,
     /// Oldest first. The newest stays until it has a successor, even if it is over.
     live: Vec<Epoch<S>>,
-    /// The place of the epoch whose turn it is.
+    /// The index in `live` of the epoch whose turn it is.
     current: usize,
     left_in_turn: u64,
 }

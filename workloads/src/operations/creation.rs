@@ -86,8 +86,8 @@ impl ItemCreation {
             return;
         }
         let (node, op) = (client.home(), op.on(ABSENT));
-        let places = [EXISTING, ABSENT].map(|key| table.partition(key));
-        let (existing, absent) = (table.only(&places[0]), table.only(&places[1]));
+        let partitions = [EXISTING, ABSENT].map(|key| table.partition(key));
+        let (existing, absent) = (table.only(&partitions[0]), table.only(&partitions[1]));
         journal.begin(&op);
         let calls = async {
             client.send(node, &blank(table, existing)).await.outcome.into_result()?;

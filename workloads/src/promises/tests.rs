@@ -67,7 +67,7 @@ fn the_quorum_store_s_default_is_eventual_under_all_faults() {
 }
 
 #[test]
-fn checks_are_told_what_the_settings_say() {
+fn checks_receive_what_the_settings_say() {
     let (lww, none) = (settings(&[("resolve", "lww")]), settings(&[]));
     let rules = |store, settings| System { store, settings, faults: &[] }.rules();
     assert_eq!(rules(Some("quorum"), &lww), Rules { lww: true, ordered_writes: false });

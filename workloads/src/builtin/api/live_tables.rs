@@ -30,7 +30,7 @@ impl crate::dynamodb::Request for DescribeInFull<'_> {
 
 pub(super) struct LiveTables {
     workload: &'static str,
-    place: Tables,
+    destination: Tables,
     /// Every table that may exist.
     tables: Mutex<Vec<Arc<Table>>>,
     consumers: Mutex<BTreeMap<Text, SharedConsumer>>,
@@ -39,10 +39,10 @@ pub(super) struct LiveTables {
 }
 
 impl LiveTables {
-    pub(super) fn new(workload: &'static str, place: &Tables) -> Self {
+    pub(super) fn new(workload: &'static str, destination: &Tables) -> Self {
         Self {
             workload,
-            place: place.clone(),
+            destination: destination.clone(),
             tables: Mutex::default(),
             consumers: Mutex::default(),
             replacing: tokio::sync::Mutex::default(),
@@ -70,7 +70,7 @@ impl LiveTables {
     }
 
     async fn create(&self, client: &Client, schema: &Schema) -> Result<(), PrepareError> {
-        let table = Arc::new(self.place.defined(self.workload, schema));
+        let table = Arc::new(self.destination.defined(self.workload, schema));
         self.tables.lock().push(Arc::clone(&table));
         table.create(client).await
     }

@@ -111,7 +111,7 @@ fn needs_whole_table(request: &Request) -> bool {
         || matches!(&request.call, Call::Search(search) if search.key.is_empty() || search.rounds > 0)
 }
 
-/// The cases whose identities share their first two parts, each with its place among all cases.
+/// The cases whose identities share their first two parts, each with its position among all cases.
 type Topic<C> = Vec<(usize, C)>;
 
 /// The order for a run that may not reach all cases. Each topic begins with the form of request that most applications use.
@@ -133,9 +133,9 @@ fn shuffled_topics<C: Borrow<ApiCase>>(mut cases: Vec<C>, seed: u64) -> Vec<Topi
     cases.shuffle(&mut ChaCha8Rng::seed_from_u64(seed));
 
     let mut topics: BTreeMap<String, Topic<C>> = BTreeMap::new();
-    for (place, case) in cases.into_iter().enumerate() {
+    for (position, case) in cases.into_iter().enumerate() {
         let topic = case.borrow().id.split_inclusive('/').take(2).collect();
-        topics.entry(topic).or_default().push((place, case));
+        topics.entry(topic).or_default().push((position, case));
     }
     topics.into_values().collect()
 }
@@ -146,8 +146,8 @@ fn interleaved<C: Borrow<ApiCase>>(topics: Vec<Topic<C>>) -> Vec<C> {
     let mut ordered = BTreeMap::new();
     for topic in topics {
         let share = topic.len().isqrt();
-        for (rank, (place, case)) in topic.into_iter().enumerate() {
-            ordered.insert((case.borrow().is_hazard(), 1_000 * rank / share, place), case);
+        for (rank, (position, case)) in topic.into_iter().enumerate() {
+            ordered.insert((case.borrow().is_hazard(), 1_000 * rank / share, position), case);
         }
     }
     ordered.into_values().collect()

@@ -40,8 +40,8 @@ impl ActiveLists {
         self.lists.len()
     }
 
-    pub(super) fn list(&self, place: usize) -> usize {
-        self.lists[place].0
+    pub(super) fn list(&self, slot: usize) -> usize {
+        self.lists[slot].0
     }
 
     /// Takes an event on these lists.
@@ -64,11 +64,11 @@ impl ActiveLists {
         }
     }
 
-    pub(super) fn append(&mut self, place: usize, keys: &mut KeyLog) -> Value {
-        let (list, element) = self.lists[place];
-        self.lists[place].1 += 1;
+    pub(super) fn append(&mut self, slot: usize, keys: &mut KeyLog) -> Value {
+        let (list, element) = self.lists[slot];
+        self.lists[slot].1 += 1;
         match self.kept {
-            Storage::Whole if element == LIFE => self.replace(place, keys),
+            Storage::Whole if element == LIFE => self.replace(slot, keys),
             Storage::Whole => {}
             Storage::End => {
                 self.unseen.entry(list).or_default().elements.insert(element);
@@ -78,16 +78,16 @@ impl ActiveLists {
     }
 
     /// Retires a list that is too long, or has too many indeterminate appends.
-    fn replace(&mut self, place: usize, keys: &mut KeyLog) {
-        let (list, _) = self.lists[place];
+    fn replace(&mut self, slot: usize, keys: &mut KeyLog) {
+        let (list, _) = self.lists[slot];
         self.seen.forget(&list);
         self.unseen.remove(&list);
-        self.lists[place] = (keys.fresh_key(self.epoch), 1);
+        self.lists[slot] = (keys.fresh_key(self.epoch), 1);
     }
 
     /// Whether a list has to be read before more is appended.
-    pub(super) fn is_full(&self, place: usize) -> bool {
-        self.unseen.get(&self.lists[place].0).is_some_and(|unseen| unseen.elements.len() >= LAST)
+    pub(super) fn is_full(&self, slot: usize) -> bool {
+        self.unseen.get(&self.lists[slot].0).is_some_and(|unseen| unseen.elements.len() >= LAST)
     }
 
     /// Updates [`Unseen`] from one step of a completion.
@@ -112,9 +112,9 @@ impl ActiveLists {
             _ => {}
         }
         if unseen.lost >= LAST / 2
-            && let Some(place) = self.lists.iter().position(|(one, _)| *one == list)
+            && let Some(slot) = self.lists.iter().position(|(one, _)| *one == list)
         {
-            self.replace(place, keys);
+            self.replace(slot, keys);
         }
     }
 }
@@ -135,12 +135,12 @@ mod tests {
         let mut lists = ActiveLists::new(1, Storage::End, &mut keys);
         let list = lists.list(0);
         let append = lists.append(0, &mut keys);
-        let mut told = |steps| {
+        let mut unseen_after = |steps| {
             lists.update(&Event::new(Process::Client(0), EventType::Ok, "txn", steps), &mut keys);
             lists.unseen[&list].elements.len()
         };
         let seen = json!(["r", list, {"length": 1, "last": [1]}]);
-        assert_eq!(told(json!([append, seen])), 1);
-        assert_eq!(told(json!([seen])), 0);
+        assert_eq!(unseen_after(json!([append, seen])), 1);
+        assert_eq!(unseen_after(json!([seen])), 0);
     }
 }

@@ -19,7 +19,7 @@ pub(super) enum Storage {
 pub(super) const LAST: usize = 8;
 
 /// Their attributes, the last element first.
-const PLACES: [&str; LAST] = ["e1", "e2", "e3", "e4", "e5", "e6", "e7", "e8"];
+const TAIL_ATTRIBUTES: [&str; LAST] = ["e1", "e2", "e3", "e4", "e5", "e6", "e7", "e8"];
 
 /// A value in an expression.
 #[derive(Debug, Clone, Copy, Serialize)]
@@ -100,8 +100,8 @@ impl Storage {
         let length = item.recorded("n");
         match length.as_u64() {
             Some(count) => {
-                let kept = PLACES.iter().take(usize::try_from(count).unwrap_or(LAST));
-                let last: Vec<Value> = kept.rev().map(|place| item.recorded(place)).collect();
+                let kept = TAIL_ATTRIBUTES.iter().take(usize::try_from(count).unwrap_or(LAST));
+                let last: Vec<Value> = kept.rev().map(|attribute| item.recorded(attribute)).collect();
                 json!({"length": length, "last": last})
             }
             // An element that nobody appended.
@@ -121,8 +121,8 @@ mod tests {
         let short = item(json!({"n": {"N": "2"}, "e1": {"N": "7"}, "e2": {"N": "4"}, "e3": {"N": "0"}}));
         assert_eq!(Storage::End.shown(Some(&short)), json!({"length": 2, "last": [4, 7]}));
         let mut long = json!({"n": {"N": "20"}});
-        for (place, element) in PLACES.iter().zip(1..) {
-            long[place] = json!({"N": element.to_string()});
+        for (attribute, element) in TAIL_ATTRIBUTES.iter().zip(1..) {
+            long[attribute] = json!({"N": element.to_string()});
         }
         let last = json!([8, 7, 6, 5, 4, 3, 2, 1]);
         assert_eq!(Storage::End.shown(Some(&item(long))), json!({"length": 20, "last": last}));

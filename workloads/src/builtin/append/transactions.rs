@@ -66,24 +66,24 @@ impl AppendGenerator {
         let wanted = self.rng.random_range(1..=MOST);
         let mut chosen: Vec<usize> = Vec::with_capacity(wanted);
         while chosen.len() < wanted {
-            let place = self.rng.random_range(2 * PAIRS..among);
-            if !chosen.contains(&place) {
-                chosen.push(place);
+            let slot = self.rng.random_range(2 * PAIRS..among);
+            if !chosen.contains(&slot) {
+                chosen.push(slot);
             }
         }
         chosen
     }
 
-    fn append(&mut self, place: usize) -> Value {
-        self.epochs.current_mut().append(place, &mut self.keys)
+    fn append(&mut self, slot: usize) -> Value {
+        self.epochs.current_mut().append(slot, &mut self.keys)
     }
 
-    fn list(&self, place: usize) -> usize {
-        self.epochs.current().list(place)
+    fn list(&self, slot: usize) -> usize {
+        self.epochs.current().list(slot)
     }
 
-    fn is_full(&self, place: usize) -> bool {
-        self.epochs.current().is_full(place)
+    fn is_full(&self, slot: usize) -> bool {
+        self.epochs.current().is_full(slot)
     }
 
     /// The value for a condition on a list.
@@ -128,14 +128,14 @@ impl AppendGenerator {
             return self.on_a_pair();
         }
         let chosen = self.choose();
-        if self.rng.random() || chosen.iter().any(|&place| self.is_full(place)) {
-            return reads(chosen.into_iter().map(|place| self.list(place)));
+        if self.rng.random() || chosen.iter().any(|&slot| self.is_full(slot)) {
+            return reads(chosen.into_iter().map(|slot| self.list(slot)));
         }
         let checked = (self.rng.random_range(0..3) == 0).then(|| self.list(chosen[0]));
         let checked = checked.map(|list| (list, self.condition(list)));
         let checked = checked.filter(|(_, seen)| !seen.is_null());
         let appended = &chosen[usize::from(checked.is_some() && chosen.len() > 1)..];
-        let mut steps: Vec<Value> = appended.iter().map(|place| self.append(*place)).collect();
+        let mut steps: Vec<Value> = appended.iter().map(|slot| self.append(*slot)).collect();
         if let Some((list, seen)) = checked.filter(|_| chosen.len() > 1) {
             steps.push(json!(["r", list, seen]));
         }
@@ -151,11 +151,11 @@ impl AppendGenerator {
             }
             10..16 => {
                 // Lists that nobody else of this request appends to.
-                let place = self.rng.random_range(2 * PAIRS + HOT..self.epochs.current().len());
-                if self.is_full(place) {
+                let slot = self.rng.random_range(2 * PAIRS + HOT..self.epochs.current().len());
+                if self.is_full(slot) {
                     return invocation("txn", Value::Array(steps));
                 }
-                let other = self.append(place);
+                let other = self.append(slot);
                 let other = invocation("txn", json!([other])).by(USED_TOKEN);
                 return Invocation { with: vec![other], ..invocation("txn", Value::Array(steps)) };
             }

@@ -38,23 +38,23 @@ impl Accounts {
         Self { per_bank: shape.keys.clamp(2, MOST_ACCOUNTS) }
     }
 
-    /// The account at this place in a bank.
-    pub(super) fn name(self, bank: usize, place: usize) -> String {
-        format!("a{}", bank * self.per_bank + place)
+    /// The account at this index in a bank.
+    pub(super) fn name(self, bank: usize, index: usize) -> String {
+        format!("a{}", bank * self.per_bank + index)
     }
 
-    /// The bank of an account, and its place there.
+    /// The bank of an account, and its index there.
     pub(super) fn locate(self, account: &str) -> (usize, usize) {
         let number = number_after('a', account).unwrap_or_default();
         (number / self.per_bank, number % self.per_bank)
     }
 
     pub(super) fn of_bank(self, bank: Bank) -> Vec<String> {
-        (0..bank.size).map(|place| self.name(bank.number, place)).collect()
+        (0..bank.size).map(|index| self.name(bank.number, index)).collect()
     }
 
-    pub(super) fn opening(self, bank: usize, place: usize) -> Invocation {
-        invocation(OPEN, json!({"account": self.name(bank, place), "balance": INITIAL_BALANCE})).on(key(bank))
+    pub(super) fn opening(self, bank: usize, index: usize) -> Invocation {
+        invocation(OPEN, json!({"account": self.name(bank, index), "balance": INITIAL_BALANCE})).on(key(bank))
     }
 }
 
@@ -72,10 +72,10 @@ impl OpenedAccounts {
     }
 
     pub(crate) fn add(&self, account: &str) {
-        let (bank, place) = self.accounts.locate(account);
+        let (bank, index) = self.accounts.locate(account);
         let mut sizes = self.sizes.lock();
         let size = sizes.entry(bank).or_default();
-        *size = (place + 1).max(*size);
+        *size = (index + 1).max(*size);
     }
 
     pub(crate) fn of_read(&self, read: &Invocation) -> Vec<String> {

@@ -129,7 +129,7 @@ impl Openings {
 
     /// The open bank with this number.
     pub(super) fn find(&self, number: usize) -> Option<Bank> {
-        let place = self.opened.binary_search_by_key(&number, |bank| bank.number).ok()?;
-        Some(self.opened[place])
+        let index = self.opened.binary_search_by_key(&number, |bank| bank.number).ok()?;
+        Some(self.opened[index])
     }
 }

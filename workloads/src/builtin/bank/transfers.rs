@@ -126,7 +126,7 @@ impl BankGenerator {
         let from = self.rng.random_range(0..among);
         let to = (from + self.rng.random_range(1..among)) % among;
         let amount = self.rng.random_range(1..=MOST);
-        let [from, to] = [from, to].map(|place| self.accounts.name(bank.number, place));
+        let [from, to] = [from, to].map(|index| self.accounts.name(bank.number, index));
         invocation("transfer", json!({"from": from, "to": to, "amount": amount})).on(key(bank.number))
     }
 

@@ -51,16 +51,16 @@ impl CounterGenerator {
     }
 
     /// The counter in this slot. The operation counts against its life.
-    fn take(&mut self, place: usize) -> Key {
-        let counter = &mut self.counters[place];
+    fn take(&mut self, slot: usize) -> Key {
+        let counter = &mut self.counters[slot];
         let key = key(counter.number);
         counter.operations += 1;
-        self.replace_if_over(place);
+        self.replace_if_over(slot);
         key
     }
 
-    fn replace_if_over(&mut self, place: usize) {
-        let counter = &mut self.counters[place];
+    fn replace_if_over(&mut self, slot: usize) {
+        let counter = &mut self.counters[slot];
         if counter.operations >= LIFE || counter.indeterminate >= INDETERMINATE_MAX {
             *counter = Counter::new(self.count);
             self.count += 1;
@@ -68,24 +68,24 @@ impl CounterGenerator {
     }
 
     fn complete_increment(&mut self, key: &Key, outcome: EventType) {
-        let Some(place) = self.place(key) else { return };
+        let Some(slot) = self.slot(key) else { return };
         if outcome == EventType::Ok {
             self.written.note(key);
         } else if outcome == EventType::Info {
-            self.counters[place].indeterminate += 1;
-            self.replace_if_over(place);
+            self.counters[slot].indeterminate += 1;
+            self.replace_if_over(slot);
         }
     }
 
     /// The slot of a counter that is in use.
-    fn place(&self, wanted: &Key) -> Option<usize> {
+    fn slot(&self, wanted: &Key) -> Option<usize> {
         self.counters.iter().position(|counter| key(counter.number) == *wanted)
     }
 
     fn operation(&mut self) -> Invocation {
         let among = if self.rng.random() { HOT } else { self.counters.len() };
-        let place = self.rng.random_range(0..among);
-        let key = Some(self.take(place));
+        let slot = self.rng.random_range(0..among);
+        let key = Some(self.take(slot));
         match self.rng.random_range(0..5) {
             0 | 1 => Invocation { key, ..invocation("read", Value::Null) },
             how => {
@@ -107,9 +107,9 @@ impl Generator for CounterGenerator {
     }
 
     fn next_write(&mut self, _: &Context) -> Next {
-        let place = self.rng.random_range(0..self.counters.len());
+        let slot = self.rng.random_range(0..self.counters.len());
         let by = self.rng.random_range(1..=MOST);
-        Next::Op(invocation("add", by.into()).on(self.take(place)))
+        Next::Op(invocation("add", by.into()).on(self.take(slot)))
     }
 
     fn update(&mut self, event: &Event) {
@@ -121,8 +121,8 @@ impl Generator for CounterGenerator {
     }
 
     fn burst(&mut self, seed: u64) -> Option<Invocation> {
-        let place = self.written.starting_at(seed).find_map(|key| self.place(key))?;
-        Some(invocation("read", Value::Null).on(self.take(place)))
+        let slot = self.written.starting_at(seed).find_map(|key| self.slot(key))?;
+        Some(invocation("read", Value::Null).on(self.take(slot)))
     }
 
     fn witness(&mut self) -> Option<Witness> {

@@ -67,7 +67,7 @@ impl Items {
         journal.begin(&op);
         let answer = metered(client, put, Some("SIZE")).await.map(|bill| written = Some(bill));
         journal.end(&answer.map(|()| op.value.clone()).completion(&op));
-        let told = [
+        let oddities = [
             written.as_ref().and_then(|bill| bill.odd(PUT, 1.0)),
             written.and_then(|bill| {
                 odd_collection(bill.collection, self.mix.layout == Layout::Indexed, &step.partition)
@@ -75,7 +75,7 @@ impl Items {
             bill(client, get(true)).await.and_then(|bill| bill.odd(GET, 1.0)),
             bill(client, get(false)).await.and_then(|bill| bill.odd("eventual get", 0.5)),
         ];
-        told.into_iter().flatten().collect()
+        oddities.into_iter().flatten().collect()
     }
 }
 
@@ -102,8 +102,8 @@ impl Bill {
 }
 
 /// A sentence if the server names another collection for a write than that of its partition key, or one where there is none.
-fn odd_collection(told: Option<Collection>, has_local_index: bool, partition: &str) -> Option<String> {
-    let why = match (told, has_local_index) {
+fn odd_collection(reported: Option<Collection>, has_local_index: bool, partition: &str) -> Option<String> {
+    let why = match (reported, has_local_index) {
         (None, false) => return None,
         (None, true) => "a put into a table with a local index returns no item collection".to_owned(),
         (Some(_), false) => "a table without a local index has item collections".to_owned(),
@@ -130,20 +130,20 @@ mod tests {
 
     #[test]
     fn a_write_is_among_the_items_of_its_partition_key() {
-        let told = |metrics: serde_json::Value, has_local_index| {
+        let oddity = |metrics: serde_json::Value, has_local_index| {
             let bill: Bill = serde_json::from_value(json!({"ItemCollectionMetrics": metrics})).unwrap();
             odd_collection(bill.collection, has_local_index, "a")
         };
         let metrics = |key: &str, range: [f64; 2]| json!({"ItemCollectionKey": {"pk": {"S": key}}, "SizeEstimateRangeGB": range});
-        assert_eq!(told(json!(null), false), None);
-        assert_eq!(told(metrics("a", [0.0, 1.0]), true), None);
+        assert_eq!(oddity(json!(null), false), None);
+        assert_eq!(oddity(metrics("a", [0.0, 1.0]), true), None);
         for (odd, has_local_index, why) in [
             (json!(null), true, "no item collection"),
             (metrics("a", [0.0, 1.0]), false, "without a local index"),
             (metrics("b", [0.0, 1.0]), true, "another partition key"),
             (metrics("a", [2.0, 1.0]), true, "[2.0, 1.0] GB"),
         ] {
-            assert!(told(odd, has_local_index).unwrap().contains(why), "{why}");
+            assert!(oddity(odd, has_local_index).unwrap().contains(why), "{why}");
         }
     }
 }

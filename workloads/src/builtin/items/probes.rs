@@ -62,9 +62,9 @@ impl Items {
             self.accepts(client, journal, &key, write(PUT, 0.into()), true).await?;
         }
         let Offered { writes, reads } = self.offered.clone();
-        for (place, (via, _)) in writes.into_iter().enumerate() {
+        for (index, (via, _)) in writes.into_iter().enumerate() {
             let cas = invocation("cas", json!([NEVER_WRITTEN, 0])).by(via);
-            let is_needed = place == 0 || mix.groups > 0;
+            let is_needed = index == 0 || mix.groups > 0;
             let op = if via == TXN { cas.clone() } else { write(via, 0.into()) };
             if !self.accepts(client, journal, &key, op, is_needed).await? {
                 self.offered.writes.retain(|(offered, _)| *offered != via);
@@ -73,8 +73,8 @@ impl Items {
                     .await?;
             }
         }
-        for (place, (via, _)) in reads.into_iter().enumerate() {
-            if !self.accepts(client, journal, &key, read(via), place == 0 || via == GET).await? {
+        for (index, (via, _)) in reads.into_iter().enumerate() {
+            if !self.accepts(client, journal, &key, read(via), index == 0 || via == GET).await? {
                 self.offered.reads.retain(|(offered, _)| *offered != via);
             }
         }

@@ -212,7 +212,7 @@ mod tests {
     use super::*;
 
     /// Runs one race on an absent item. Each step is a rival's invocation (`i0`) or its completion.
-    fn has_taken_place(steps: &str) -> bool {
+    fn has_occurred(steps: &str) -> bool {
         let mut races = Races::new([["put", "txn"]]);
         while races.due().is_none() {
             assert_eq!(races.next(), None);
@@ -239,7 +239,7 @@ mod tests {
     }
 
     #[test]
-    fn a_race_takes_place_only_if_the_server_evaluates_two_overlapping_rivals() {
+    fn a_race_occurs_only_if_the_server_evaluates_two_overlapping_rivals() {
         for (steps, expected) in [
             ("i0 i1 ok0 lost1", true),
             ("i1 i0 ok0 ok1", true),
@@ -248,7 +248,7 @@ mod tests {
             ("i0 i1 timeout0 ok1", false),
             ("i0 i1 ok0", false),
         ] {
-            assert_eq!(has_taken_place(steps), expected, "{steps}");
+            assert_eq!(has_occurred(steps), expected, "{steps}");
         }
     }
 }

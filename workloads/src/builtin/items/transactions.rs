@@ -109,7 +109,7 @@ struct Transactions(Items);
 
 /// The function, key and value of a step.
 fn parts(step: &Value) -> (&str, &str, &Value) {
-    let text = |place: usize| step[place].as_str().unwrap_or_default();
+    let text = |index: usize| step[index].as_str().unwrap_or_default();
     (text(0), text(1), &step[2])
 }
 
@@ -135,10 +135,10 @@ fn operations(op: &Invocation) -> Vec<Invocation> {
 /// The completion of a transaction, from those of its item operations.
 fn completed(op: &Invocation, mut first: Completion) -> Completion {
     let others = std::mem::take(&mut first.with);
-    let shown = |place: usize, old: &Value| match (first.kind, place.checked_sub(1)) {
+    let shown = |index: usize, old: &Value| match (first.kind, index.checked_sub(1)) {
         (EventType::Ok, None) if op.via.as_deref() == Some(PUT) => first.observed.clone(),
         (EventType::Ok, None) => Some(first.value.clone()),
-        (EventType::Ok, Some(place)) => others.get(place).map(|other| other.value.clone()),
+        (EventType::Ok, Some(index)) => others.get(index).map(|other| other.value.clone()),
         _ => Some(old.clone()),
     };
     let steps: Vec<_> = op.value.as_array().into_iter().flatten().collect();

@@ -150,8 +150,8 @@ impl VersionsGenerator {
         let items = self.some(MOST);
         let checks = items.len() > 1 && self.rng.random_range(0..3) == 0;
         let mut steps = Vec::new();
-        for (place, item) in items.iter().enumerate() {
-            if checks && place + 1 == items.len() {
+        for (index, item) in items.iter().enumerate() {
+            if checks && index + 1 == items.len() {
                 steps.push(json!(["r", item, self.epochs.current().seen.to_check(item, &mut self.rng)]));
             } else {
                 let old = self.epochs.current().seen.last(item);

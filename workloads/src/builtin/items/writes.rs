@@ -217,13 +217,13 @@ impl Items {
         };
         // Each reason is that of one item.
         let of = |step: &ItemOp<'_>| {
-            let place = steps.iter().position(|other| std::ptr::eq(other, step)).unwrap_or_default();
-            match failure.reasons.get(place).map(|reason| reason.code.as_str()) {
+            let index = steps.iter().position(|other| std::ptr::eq(other, step)).unwrap_or_default();
+            match failure.reasons.get(index).map(|reason| reason.code.as_str()) {
                 Some("ConditionalCheckFailed") => Outcome::Fail(Failure::new(CONDITION_FAILED, "")),
                 _ => Outcome::Fail(failure.clone()),
             }
         };
-        let met = |place: usize| Some(self.value_of(failure.reasons.get(place)?.met.as_ref()?));
+        let met = |index: usize| Some(self.value_of(failure.reasons.get(index)?.met.as_ref()?));
         let mut observed = (0..steps.len()).map(met);
         let mut ended = each(steps, of);
         ended.observed = observed.next().flatten();

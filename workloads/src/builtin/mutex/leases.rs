@@ -55,15 +55,15 @@ impl LeaseGenerator {
     }
 
     fn acquire(&mut self) -> Invocation {
-        let place = self.rng.random_range(0..self.locks.len());
-        let (key, uses) = &mut self.locks[place];
+        let slot = self.rng.random_range(0..self.locks.len());
+        let (key, uses) = &mut self.locks[slot];
         *uses += 1;
         let (key, is_old) = (key.clone(), *uses == LIFE);
         if is_old {
             self.leave(&key);
         }
         let acquire = invocation("acquire", Value::Null).on(key.clone());
-        if place > 0 || !self.rng.random_ratio(1, LOST) {
+        if slot > 0 || !self.rng.random_ratio(1, LOST) {
             return acquire;
         }
         let expiry = invocation("release", Value::Null).on(key).by(EXPIRY);

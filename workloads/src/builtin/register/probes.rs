@@ -317,8 +317,8 @@ impl Registers {
             Some(Value::Null) => " on the condition that there is no item".to_owned(),
             Some(old) => format!(" on the condition that the value is {old}"),
         };
-        let place = if *was_there { "an item" } else { "no item" };
-        let context = format!("{condition}, where there is {place}");
+        let existing = if *was_there { "an item" } else { "no item" };
+        let context = format!("{condition}, where there is {existing}");
         PrepareError::rejected(client, self.name, operation(op), &context, failure)
     }
 }

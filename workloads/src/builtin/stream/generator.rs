@@ -75,8 +75,8 @@ impl StreamGenerator {
         }
         let own =
             self.shared + usize::try_from(client).unwrap_or_default() % (self.items.len() - self.shared);
-        let place = if self.rng.random() { own } else { self.rng.random_range(0..self.shared) };
-        let (item, changes) = &mut self.items[place];
+        let slot = if self.rng.random() { own } else { self.rng.random_range(0..self.shared) };
+        let (item, changes) = &mut self.items[slot];
         let key = Key::from(format!("s{item}"));
         *changes += 1;
         if *changes == LIFE {

@@ -138,10 +138,10 @@ pub(crate) fn profile_keys(profile: &Profile) -> Result<Option<Credentials>, Cre
 fn pair(
     get: &dyn Fn(&str) -> Option<String>,
     [key, secret, token]: [&str; 3],
-    place: &str,
+    origin: &str,
 ) -> Result<Option<Credentials>, CredentialsError> {
     let half = |found: &str, missing: &str| {
-        Err(CredentialsError::HalfPair { found: format!("{found}{place}"), missing: missing.to_owned() })
+        Err(CredentialsError::HalfPair { found: format!("{found}{origin}"), missing: missing.to_owned() })
     };
     match (get(key), get(secret)) {
         (Some(id), Some(hidden)) => Ok(Some(Credentials::from_keys(id, hidden, get(token)))),

@@ -200,10 +200,10 @@ mod tests {
             let said = HeaderValue::from_str(text).unwrap();
             Response::builder().header("x-said", said).body(Bytes::from(text.to_owned())).unwrap()
         };
-        let told = signer(Some("t0ken")).conceal(answer("you sent t0ken, t0ken!"));
+        let concealed = signer(Some("t0ken")).conceal(answer("you sent t0ken, t0ken!"));
         let expected = "you sent (the session's token), (the session's token)!";
         assert_eq!(
-            (told.body().as_ref(), &told.headers()["x-said"]),
+            (concealed.body().as_ref(), &concealed.headers()["x-said"]),
             (expected.as_bytes(), &expected.parse().unwrap())
         );
         assert!(!format!("{:?}", signer(Some("t0ken"))).contains("t0ken"));

@@ -28,8 +28,8 @@ pub(super) enum Rank {
 pub(super) struct Task {
     pub(super) case: Cow<'static, ApiCase>,
     pub(super) rank: Rank,
-    /// Its place within its rank. Unique.
-    pub(super) place: u64,
+    /// Its sequence number within its rank. Unique.
+    pub(super) sequence: u64,
     /// The earlier attempts in this phase of the run.
     pub(super) tries: u32,
     pub(super) is_alone: bool,
@@ -52,7 +52,7 @@ pub(super) struct Queue {
     lines: Vec<Line>,
 }
 
-/// A task's rank and place.
+/// A task's rank and sequence number.
 type Priority = (Rank, u64);
 
 struct Line {
@@ -72,7 +72,7 @@ impl Queue {
             needs_own_stream: task.case.polls() && !task.may_share_stream,
         };
 
-        let priority = (task.rank, task.place);
+        let priority = (task.rank, task.sequence);
         let mut line = match self.lines.iter().position(|line| line.demand == demand) {
             Some(at) => self.lines.remove(at),
             None => Line { demand, tasks: BTreeMap::new(), priority },

@@ -39,7 +39,7 @@ pub(super) struct Schedule {
     pub(super) queue: Queue,
     selection: Selection,
     rng: ChaCha8Rng,
-    places: u64,
+    last_sequence: u64,
     /// The undecided cases that run again after the load.
     postponed: Vec<Task>,
     /// The cases that failed with a server error or a timeout, and the repeats that this took. They run again if the
@@ -68,7 +68,7 @@ impl Schedule {
             queue: Queue::default(),
             selection,
             rng: ChaCha8Rng::seed_from_u64(seed),
-            places: 0,
+            last_sequence: 0,
             postponed: Vec::new(),
             erring: Vec::new(),
             error_repeats: 0,
@@ -96,9 +96,9 @@ impl Schedule {
         schedule
     }
 
-    fn next_place(&mut self) -> u64 {
-        self.places += 1;
-        self.places
+    fn next_sequence(&mut self) -> u64 {
+        self.last_sequence += 1;
+        self.last_sequence
     }
 
     fn task(&mut self, case: Cow<'static, ApiCase>, rank: Rank) -> Task {
@@ -106,8 +106,8 @@ impl Schedule {
         let expects_loss = self.selection.expects_loss(&case);
         let may_share_stream =
             case.only_ends_with_poll() && takes_prefix(&case) && !is_alone && !expects_loss;
-        let place = self.next_place();
-        Task { case, rank, place, tries: 0, is_alone, expects_loss, may_share_stream, shrinker: None }
+        let sequence = self.next_sequence();
+        Task { case, rank, sequence, tries: 0, is_alone, expects_loss, may_share_stream, shrinker: None }
     }
 
     fn push(&mut self, task: Task) {
@@ -314,9 +314,9 @@ impl Schedule {
 
         if task.tries < most && (has_error || !is_random) {
             // A fault needs time to pass. A server error is repeated at once, to see whether it recurs.
-            let place = if has_error { task.place } else { self.next_place() };
+            let sequence = if has_error { task.sequence } else { self.next_sequence() };
             let rank = if self.is_final && task.rank == Rank::Sweep { Rank::Retry } else { task.rank };
-            self.push(Task { rank, place, ..task });
+            self.push(Task { rank, sequence, ..task });
         } else if !self.is_final && !is_random {
             self.postponed.push(task);
         }

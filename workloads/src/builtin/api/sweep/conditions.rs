@@ -1,4 +1,4 @@
-//! Conditions and filters: each operator with each pair of types, and in each place.
+//! Conditions and filters: each operator with each pair of types, and in each kind of call.
 
 use std::collections::BTreeMap;
 
@@ -20,7 +20,7 @@ use super::{Sweep, syntax};
 pub(super) fn add(sweep: &mut Sweep) {
     types(sweep);
     mixed_types(sweep);
-    places(sweep);
+    in_each_call(sweep);
     comparisons(sweep);
     fragments(sweep);
     paths(sweep);
@@ -128,7 +128,7 @@ fn mixed_types(sweep: &mut Sweep) {
     }
 }
 
-fn places(sweep: &mut Sweep) {
+fn in_each_call(sweep: &mut Sweep) {
     let address = Address::first();
     let items = [("S", vec![address.store(sample(Type::S))]), ("no-item", Vec::new())];
 
@@ -154,11 +154,12 @@ fn places(sweep: &mut Sweep) {
     for ((verb, change), (guard, condition, syntaxes), (state, set_up), (returns, returns_on_failure)) in
         iproduct!(changes(), guards, &items, [("silent", false), ("old-on-failure", true)])
     {
-        for (place, call) in write_calls(Write { returns_on_failure, ..address.write_if(change, condition) })
+        for (call_name, call) in
+            write_calls(Write { returns_on_failure, ..address.write_if(change, condition) })
         {
             sweep.add_in(
                 syntaxes,
-                &format!("guard/{verb}/{guard}/{state}/{returns}/{place}"),
+                &format!("guard/{verb}/{guard}/{state}/{returns}/{call_name}"),
                 set_up,
                 &call,
                 &[address.read()],

@@ -83,12 +83,12 @@ fn maintenance(sweep: &mut Sweep, schema: &Schema, index: &Index) {
 
     for (name, before, change) in transitions(schema, index) {
         let set_up = Vec::from_iter(before.map(|attributes| address.put(attributes)));
-        for (place, call) in write_calls(address.write(change)) {
+        for (call_name, call) in write_calls(address.write(change)) {
             let syntaxes = if has_all_calls { syntax::ALL } else { syntax::EXPRESSION };
-            if has_all_calls || place == "single" {
+            if has_all_calls || call_name == "single" {
                 sweep.add_in(
                     syntaxes,
-                    &format!("index-write/{place}/{source}/{name}"),
+                    &format!("index-write/{call_name}/{source}/{name}"),
                     &set_up,
                     &call,
                     &reads,
@@ -98,10 +98,10 @@ fn maintenance(sweep: &mut Sweep, schema: &Schema, index: &Index) {
     }
 
     // The other item has the same index key, and must keep its entry.
-    let twin = Address::nth(schema, 2);
-    let set_up = [&address, &twin].map(|one| one.put(indexed_attributes(schema, "1")));
+    let other = Address::nth(schema, 2);
+    let set_up = [&address, &other].map(|one| one.put(indexed_attributes(schema, "1")));
     let delete = address.write(Change::Delete);
-    let cancelled = vec![delete.clone(), twin.write_if(Change::Check, Condition::NotExists(path("a")))];
+    let cancelled = vec![delete.clone(), other.write_if(Change::Check, Condition::NotExists(path("a")))];
     sweep.add_in(
         syntax::EXPRESSION,
         &format!("index-write/single/{source}/delete-twin"),

@@ -113,8 +113,8 @@ fn keys(sweep: &mut Sweep) {
         for (verb, change) in changes() {
             in_each_call(sweep, &format!("key/{name}/{verb}"), &valid, address.write(change));
         }
-        for (place, call) in get_calls(address.get()) {
-            sweep.add_in(syntax::EXPRESSION, &format!("invalid/key/{name}/get/{place}"), &[], &call, &[]);
+        for (call_name, call) in get_calls(address.get()) {
+            sweep.add_in(syntax::EXPRESSION, &format!("invalid/key/{name}/get/{call_name}"), &[], &call, &[]);
         }
     }
 }

@@ -85,10 +85,10 @@ fn spellings(sweep: &mut Sweep) {
                 ("guarded", Call::Write(respelled.write_if(change.clone(), equals("a", string("old")))));
             let [batch, transaction, single] = write_calls(respelled.write(change));
             let others = [batch, transaction].into_iter().filter(|_| is_thorough);
-            for (place, call) in [single, guarded].into_iter().chain(others) {
+            for (call_name, call) in [single, guarded].into_iter().chain(others) {
                 sweep.add_in(
                     syntaxes,
-                    &format!("same-key/{verb}/{id}/{place}"),
+                    &format!("same-key/{verb}/{id}/{call_name}"),
                     &set_up,
                     &call,
                     &[scan(NUMBERS)],
@@ -98,8 +98,10 @@ fn spellings(sweep: &mut Sweep) {
 
         let mut query = respelled.query();
         query.key.push(equals("sk", respelled.key["sk"].clone()));
-        for (place, call) in get_calls(respelled.get()).into_iter().chain([("query", Call::Search(query))]) {
-            sweep.add_in(syntaxes, &format!("same-key/get/{id}/{place}"), &set_up, &call, &[]);
+        for (call_name, call) in
+            get_calls(respelled.get()).into_iter().chain([("query", Call::Search(query))])
+        {
+            sweep.add_in(syntaxes, &format!("same-key/get/{id}/{call_name}"), &set_up, &call, &[]);
         }
         sweep.add(format!("same-key/create/{id}"), vec![respelled.store(string("new")), plain.read()]);
     }

@@ -31,7 +31,7 @@ const TEXTS: [(&str, &str); 18] = [
 
 pub(super) fn add(sweep: &mut Sweep) {
     for (name, value) in values() {
-        places(sweep, name, &value);
+        in_each_statement(sweep, name, &value);
     }
 
     all_at_once(sweep);
@@ -61,15 +61,15 @@ fn values() -> Vec<(&'static str, AttributeValue)> {
     values
 }
 
-fn places(sweep: &mut Sweep, name: &str, value: &AttributeValue) {
+fn in_each_statement(sweep: &mut Sweep, name: &str, value: &AttributeValue) {
     let address = Address::first();
     let insert = address.write(Change::Put(item(&[("a", value.clone())])));
     let is_thorough = ["nested", "beyond-double", "clauses"].contains(&name);
 
-    for (place, call) in
-        write_calls(insert).into_iter().filter(|(place, _)| is_thorough || *place == "single")
+    for (call_name, call) in
+        write_calls(insert).into_iter().filter(|(call_name, _)| is_thorough || *call_name == "single")
     {
-        sweep.add(format!("literal/insert/{name}/{place}"), vec![statement(call), address.read()]);
+        sweep.add(format!("literal/insert/{name}/{call_name}"), vec![statement(call), address.read()]);
     }
 
     // The binary is a parameter, which must not be confused with anything in the literal before it.

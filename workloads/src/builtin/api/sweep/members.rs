@@ -125,8 +125,8 @@ fn reads(sweep: &mut Sweep) {
             );
         }
     }
-    for (place, call) in get_calls(absent.get()) {
-        sweep.add_in(syntax::ALL, &format!("sequence/get-absent/{place}"), &[], &call, &[]);
+    for (call_name, call) in get_calls(absent.get()) {
+        sweep.add_in(syntax::ALL, &format!("sequence/get-absent/{call_name}"), &[], &call, &[]);
     }
 }
 
@@ -140,8 +140,8 @@ fn sequences(sweep: &mut Sweep) {
     ];
     for ((start, set_up, change), (verb, next)) in iproduct!(starts, changes()) {
         let rest: [Request; 2] = [Call::Write(address.write(next)).into(), address.read()];
-        for (place, call) in write_calls(address.write(change)) {
-            sweep.add_in(syntax::ALL, &format!("sequence/{start}/{verb}/{place}"), &set_up, &call, &rest);
+        for (call_name, call) in write_calls(address.write(change)) {
+            sweep.add_in(syntax::ALL, &format!("sequence/{start}/{verb}/{call_name}"), &set_up, &call, &rest);
         }
     }
 }

@@ -149,7 +149,7 @@ fn nested_filters(sweep: &mut Sweep) {
     let [first, second] = [1, 2].map(Address::plain);
     let set_up = [first.put(stored("ab")), second.put(stored("c")), Address::plain(3).store(None)];
 
-    for (place, target) in [("member", "m.x"), ("element", "l.0"), ("deep", "m.l.0")] {
+    for (nesting, target) in [("member", "m.x"), ("element", "l.0"), ("deep", "m.l.0")] {
         let conditions = [
             ("eq", equals(target, string("ab"))),
             ("lt", compare(target, Comparator::Lt, string("b"))),
@@ -164,7 +164,7 @@ fn nested_filters(sweep: &mut Sweep) {
             ("contains", Condition::Contains(path(target), Operand::Value(string("b")))),
         ];
         for (operator, condition) in conditions {
-            let id = format!("nested-filter/{place}/{operator}");
+            let id = format!("nested-filter/{nesting}/{operator}");
             sweep.add_in(syntax::EXPRESSION, &id, &set_up, &first.filter(condition), &[]);
         }
     }
@@ -181,9 +181,9 @@ fn booleans(sweep: &mut Sweep) {
             ("condition", Call::Write(address.write_if(Change::Delete, condition.clone()))),
             ("filter", address.filter(condition)),
         ];
-        for (place, call) in calls {
+        for (call_name, call) in calls {
             let set_up = [address.store(AttributeValue::Bool(true))];
-            sweep.add_in(syntax::EXPRESSION, &format!("in-booleans/{name}/{place}"), &set_up, &call, &[]);
+            sweep.add_in(syntax::EXPRESSION, &format!("in-booleans/{name}/{call_name}"), &set_up, &call, &[]);
         }
     }
 }
@@ -211,9 +211,9 @@ fn failed_members(sweep: &mut Sweep) {
     }
 
     let get = Get { projection: vec![path("a")], ..address.get() };
-    for (place, call) in
+    for (call_name, call) in
         [("batch", Call::BatchGet(vec![get.clone()])), ("transaction", Call::TransactGet(vec![get]))]
     {
-        sweep.add_in(syntax::NATIVE, &format!("parameter/projection/{place}"), &set_up, &call, &[]);
+        sweep.add_in(syntax::NATIVE, &format!("parameter/projection/{call_name}"), &set_up, &call, &[]);
     }
 }

@@ -165,8 +165,8 @@ fn writes(sweep: &mut Sweep) {
         spell(sweep, &format!("{verb}/guarded"), &[store(&address)], &calls, &[address.read()]);
     }
 
-    for (place, call) in write_calls(address.write(overwrite())) {
-        spell(sweep, &format!("put/{place}"), &[], &[call], &[address.read()]);
+    for (call_name, call) in write_calls(address.write(overwrite())) {
+        spell(sweep, &format!("put/{call_name}"), &[], &[call], &[address.read()]);
     }
 }
 

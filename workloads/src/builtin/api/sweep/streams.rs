@@ -46,12 +46,12 @@ fn records(sweep: &mut Sweep, schema: &Schema) {
     for ((verb, change), (state, set_up, condition)) in iproduct!(changes(), states) {
         let mut write = address.write(change);
         write.condition = condition;
-        for (place, call) in
-            write_calls(write).into_iter().filter(|(place, _)| has_all_calls || *place == "single")
+        for (call_name, call) in
+            write_calls(write).into_iter().filter(|(call_name, _)| has_all_calls || *call_name == "single")
         {
             sweep.add_in(
                 syntaxes,
-                &format!("stream/{place}/{}/{verb}/{state}", schema.name),
+                &format!("stream/{call_name}/{}/{verb}/{state}", schema.name),
                 &set_up,
                 &call,
                 &ending(schema),

@@ -1,4 +1,4 @@
-//! Updates: each action with each type, at each kind of path and in each place, and actions that interact.
+//! Updates: each action with each type, at each kind of path and in each kind of call, and actions that interact.
 
 use growler_checker::internal::api::{Action, AttributeValue, Call, Change, Operand, Request, Type, Write};
 use itertools::iproduct;
@@ -11,7 +11,7 @@ use super::{Sweep, syntax};
 
 pub(super) fn add(sweep: &mut Sweep) {
     types(sweep);
-    places(sweep);
+    in_each_call(sweep);
     paths(sweep);
     arithmetic(sweep);
     elements(sweep);
@@ -77,7 +77,7 @@ fn types(sweep: &mut Sweep) {
     apply(sweep, "update/nothing/S", &[address.store(sample(Type::S))], &[]);
 }
 
-fn places(sweep: &mut Sweep) {
+fn in_each_call(sweep: &mut Sweep) {
     let address = Address::first();
     for (verb, kind, action) in actions("a") {
         let id = format!("{verb}/{0}/{0}", kind.name());
@@ -87,8 +87,8 @@ fn places(sweep: &mut Sweep) {
         let [batch, transaction, _] = write_calls(update.clone());
         let guarded =
             ("guarded", Call::Write(address.write_if(update.change.clone(), equals("k", string("kept")))));
-        for (place, call) in [batch, transaction, guarded] {
-            sweep.add_in(syntax::ALL, &format!("update/{id}/{place}"), &set_up, &call, &[address.read()]);
+        for (call_name, call) in [batch, transaction, guarded] {
+            sweep.add_in(syntax::ALL, &format!("update/{id}/{call_name}"), &set_up, &call, &[address.read()]);
         }
         return_values(sweep, &id, &set_up, &update);
     }

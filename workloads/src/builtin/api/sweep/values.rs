@@ -39,8 +39,14 @@ fn values() -> Vec<(&'static str, AttributeValue)> {
 fn round_trips(sweep: &mut Sweep) {
     let address = Address::first();
     for (name, value) in values() {
-        for (place, call) in write_calls(address.write(Change::Put(item(&[("a", value.clone())])))) {
-            sweep.add_in(syntax::ALL, &format!("value/put/{name}/{place}"), &[], &call, &[address.read()]);
+        for (call_name, call) in write_calls(address.write(Change::Put(item(&[("a", value.clone())])))) {
+            sweep.add_in(
+                syntax::ALL,
+                &format!("value/put/{name}/{call_name}"),
+                &[],
+                &call,
+                &[address.read()],
+            );
         }
         let update = Call::Write(address.update(&[assign("a", value.clone())]));
         sweep.add_in(
@@ -59,9 +65,9 @@ fn round_trips(sweep: &mut Sweep) {
             &Call::Write(address.write(touch())),
             &[address.read()],
         );
-        for (place, call) in reads(vec![path("a")]) {
-            let syntaxes = if place == "single" { syntax::ALL } else { syntax::EXPRESSION };
-            sweep.add_in(syntaxes, &format!("value/project/{name}/{place}"), &set_up, &call, &[]);
+        for (call_name, call) in reads(vec![path("a")]) {
+            let syntaxes = if call_name == "single" { syntax::ALL } else { syntax::EXPRESSION };
+            sweep.add_in(syntaxes, &format!("value/project/{name}/{call_name}"), &set_up, &call, &[]);
         }
     }
 }
@@ -118,10 +124,10 @@ fn projections(sweep: &mut Sweep) {
     for paths in PATHS.into_iter().chain(several) {
         let calls = reads(paths.split('+').map(path).collect());
         // The last read shows whether projecting has changed the stored item.
-        for (place, call) in calls {
+        for (call_name, call) in calls {
             sweep.add_in(
                 syntax::ALL,
-                &format!("projection/{place}/{paths}"),
+                &format!("projection/{call_name}/{paths}"),
                 &[address.put(document())],
                 &call,
                 &[address.read()],

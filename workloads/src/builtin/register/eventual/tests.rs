@@ -86,13 +86,13 @@ fn a_context_is_what_the_same_client_last_saw_of_the_same_key() {
     let mut last: BTreeMap<(u64, Key), usize> = BTreeMap::new();
     let mut carried = 0;
     for (step, (client, op)) in all.iter().enumerate() {
-        let place = (*client, op.key.clone().unwrap());
+        let client_and_key = (*client, op.key.clone().unwrap());
         if let Some(context) = &op.context {
             assert_eq!(op.f, "write");
-            assert_eq!(*context, json!({"n1/1": last[&place]}).into());
+            assert_eq!(*context, json!({"n1/1": last[&client_and_key]}).into());
             carried += 1;
         }
-        last.insert(place, step);
+        last.insert(client_and_key, step);
     }
     assert!(carried > 500, "{carried}");
 }
