@@ -58,12 +58,12 @@ impl ExtensionHeaders {
         for part in quorum.split(',') {
             let (name, number) = part.trim().split_once('=').ok_or_else(wrong)?;
             let number: u32 = number.parse().ok().filter(|number| *number > 0).ok_or_else(wrong)?;
-            let place = match name {
+            let field = match name {
                 "r" => &mut self.0.r,
                 "w" => &mut self.0.w,
                 _ => return Err(wrong()),
             };
-            if place.replace(number).is_some() {
+            if field.replace(number).is_some() {
                 return Err(wrong());
             }
         }

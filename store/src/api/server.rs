@@ -271,25 +271,25 @@ pub async fn serve(
     stop: CancellationToken,
 ) {
     let most = service.bounds.connections;
-    let (places, full) = (Arc::new(Semaphore::new(most)), Seldom::default());
+    let (permits, full) = (Arc::new(Semaphore::new(most)), Seldom::default());
     let (connections, dropped) = (TaskTracker::new(), CancellationToken::new());
     let _end_all = dropped.clone().drop_guard();
     loop {
-        if places.available_permits() == 0 && full.is_due() {
+        if permits.available_permits() == 0 && full.is_due() {
             tracing::warn!(
                 "{most} clients are connected, which is the most: others wait until one of them leaves. More files to open \
                  (`ulimit -n`) make place for more clients"
             );
         }
         let next = async {
-            let place = places.clone().acquire_owned().await;
-            (listener.accept().await, place)
+            let permit = permits.clone().acquire_owned().await;
+            (listener.accept().await, permit)
         };
-        let Some((stream, place)) = stop.run_until_cancelled(next).await else { break };
+        let Some((stream, permit)) = stop.run_until_cancelled(next).await else { break };
         let (service, stop, dropped) = (service.clone(), stop.clone(), dropped.clone());
         tasks.task(Box::pin(connections.track_future(async move {
             dropped.run_until_cancelled(serve_stream(stream, service, stop)).await;
-            drop(place);
+            drop(permit);
         })));
     }
     connections.close();

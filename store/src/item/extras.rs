@@ -93,8 +93,8 @@ impl Extras {
     /// Numbers what has no number yet. `moment` is a number that no other change of any table has, and below 2^48.
     pub fn number(&mut self, moment: u64) {
         let fresh = self.local.iter_mut().chain(&mut self.global).filter(|index| index.id == 0);
-        for (place, index) in (1..).zip(fresh) {
-            index.id = (place << MOMENT_BITS) | moment;
+        for (ordinal, index) in (1..).zip(fresh) {
+            index.id = (ordinal << MOMENT_BITS) | moment;
         }
         self.streams.iter_mut().filter(|stream| stream.id == 0).for_each(|stream| stream.id = moment);
         let forgotten = self.streams.len().saturating_sub(MAX_STREAMS);

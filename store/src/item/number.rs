@@ -278,11 +278,11 @@ impl fmt::Display for Number {
         if self.exponent >= 0 {
             return write!(f, "{digits}{:0<1$}", "", usize::from(self.exponent.unsigned_abs()));
         }
-        let places = usize::from(self.exponent.unsigned_abs());
-        if places < digits.len() {
-            let (whole, fraction) = digits.split_at(digits.len() - places);
+        let decimals = usize::from(self.exponent.unsigned_abs());
+        if decimals < digits.len() {
+            let (whole, fraction) = digits.split_at(digits.len() - decimals);
             return write!(f, "{whole}.{fraction}");
         }
-        write!(f, "0.{digits:0>places$}")
+        write!(f, "0.{digits:0>decimals$}")
     }
 }

@@ -173,9 +173,9 @@ impl Router {
     /// Groups values by the partition of their hash.
     pub(crate) fn split<T>(&self, things: Vec<(u64, T)>) -> Split<T> {
         let (mut split, map) = (Split::new(), self.map());
-        for (place, (hash, thing)) in things.into_iter().enumerate() {
-            let (places, of_group): &mut (Vec<usize>, Vec<T>) = split.entry(map.locate(hash).0).or_default();
-            places.push(place);
+        for (index, (hash, thing)) in things.into_iter().enumerate() {
+            let (indexes, of_group): &mut (Vec<usize>, Vec<T>) = split.entry(map.locate(hash).0).or_default();
+            indexes.push(index);
             of_group.push(thing);
         }
         split

@@ -33,16 +33,16 @@ pub async fn serve(
     let (handshakes, trouble) = (Arc::new(Semaphore::new(MAX_HANDSHAKES)), Arc::new(Seldom::default()));
     loop {
         let next = async {
-            let place = handshakes.clone().acquire_owned().await;
-            (listener.accept().await, place)
+            let permit = handshakes.clone().acquire_owned().await;
+            (listener.accept().await, permit)
         };
-        let Some((stream, place)) = shutdown.run_until_cancelled(next).await else { return };
+        let Some((stream, permit)) = shutdown.run_until_cancelled(next).await else { return };
         let (world, me, service) = (world.clone(), me.clone(), service.clone());
         let (shutdown, trouble) = (shutdown.clone(), trouble.clone());
         world.clone().spawn.task(Box::pin(async move {
             let answered = async {
                 let met = authenticate(&world, stream, &me).await;
-                drop(place);
+                drop(permit);
                 match met {
                     Ok((from, stream)) => {
                         let ended = answer_peer(&world, stream, from.into(), &service).await;

@@ -67,26 +67,26 @@ impl Cluster {
         self.is_removed.store(is_removed, Ordering::Relaxed);
     }
 
-    /// The names of the nodes with a full replica of a place in the hash space.
+    /// The names of the nodes with a full replica of a position in the hash space.
     pub(crate) fn owners_of(&self, hash: u64) -> Vec<String> {
         self.view().placement(hash).replicas.iter().map(|id| name_of(id).to_owned()).collect()
     }
 
     /// Whether this node is an owner there, old or new.
-    pub(crate) fn owns(&self, place: &Placement) -> bool {
-        place.owners.contains(&self.me)
+    pub(crate) fn owns(&self, placement: &Placement) -> bool {
+        placement.owners.contains(&self.me)
     }
 
     /// Whether this node may coordinate writes there.
-    pub(crate) fn may_coordinate(&self, place: &Placement) -> bool {
-        self.owns(place) || place.stand_ins.contains(&self.me)
+    pub(crate) fn may_coordinate(&self, placement: &Placement) -> bool {
+        self.owns(placement) || placement.stand_ins.contains(&self.me)
     }
 
     /// The names of the partitions that this node has a full replica of.
     pub(crate) fn owned(&self) -> Vec<String> {
         let view = self.view();
-        let owned = view.placements().iter().filter(|place| place.replicas.contains(&self.me));
-        owned.map(|place| partition_name(place.partition)).collect()
+        let owned = view.placements().iter().filter(|placement| placement.replicas.contains(&self.me));
+        owned.map(|placement| partition_name(placement.partition)).collect()
     }
 
     pub(crate) fn is_up(&self, node: &str) -> bool {
@@ -97,19 +97,19 @@ impl Cluster {
     /// those that are down.
     pub(crate) fn has_groups(
         &self,
-        place: &Placement,
+        placement: &Placement,
         quorum: usize,
         responded: impl Fn(&str) -> bool,
     ) -> bool {
         let counts = |node: &&String| responded(node) || (self.quorum == Quorum::Sloppy && !self.is_up(node));
-        place.groups.iter().all(|group| group.iter().filter(counts).count() >= quorum.min(group.len()))
+        placement.groups.iter().all(|group| group.iter().filter(counts).count() >= quorum.min(group.len()))
     }
 
     /// The nodes to read from, and the spares for those that do not respond. A stand-in replaces each owner that is down.
-    pub(crate) fn readers(&self, place: &Placement) -> (Vec<String>, Vec<String>) {
-        let up = place.owners.iter().chain(&place.stand_ins).filter(|node| self.is_up(node));
+    pub(crate) fn readers(&self, placement: &Placement) -> (Vec<String>, Vec<String>) {
+        let up = placement.owners.iter().chain(&placement.stand_ins).filter(|node| self.is_up(node));
         let mut readers: Vec<String> = up.cloned().collect();
-        let spares = readers.split_off(place.owners.len().min(readers.len()));
+        let spares = readers.split_off(placement.owners.len().min(readers.len()));
         (readers, spares)
     }
 }

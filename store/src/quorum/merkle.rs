@@ -90,8 +90,8 @@ impl Tree {
 }
 
 /// A child's contribution to its parent's hash; 0 for an empty child.
-fn placed(place: usize, number: u64) -> u64 {
-    if number == 0 { 0 } else { mixed(&(place as u64).to_le_bytes(), number) }
+fn placed(position: usize, number: u64) -> u64 {
+    if number == 0 { 0 } else { mixed(&(position as u64).to_le_bytes(), number) }
 }
 
 fn differing(ours: &[u64], theirs: &[u64]) -> Vec<usize> {

@@ -223,12 +223,12 @@ impl Replica {
         let before =
             found.as_deref().cloned().unwrap_or_else(|| live.index.buried_row(inner.rules, table, key));
         let mut row = Row { own: before.own, state: inner.rules.sync(&before.state, seen) };
-        let (context, value, told) = match decide(&row.state) {
-            Decision::Keep(told) => {
+        let (context, value, reply) = match decide(&row.state) {
+            Decision::Keep(reply) => {
                 let durable = Durable::Now;
-                return Ok(Updated { told, state: row.state, minted: None, durable, early: false });
+                return Ok(Updated { told: reply, state: row.state, minted: None, durable, early: false });
             }
-            Decision::Put { context, value, told } => (context, value, told),
+            Decision::Put { context, value, told: reply } => (context, value, reply),
         };
         if let Some(seed) = live.epoch_seed.filter(|_| live.next_epoch < DRAWN_EPOCHS) {
             let mut hasher = Hasher::default();
@@ -254,7 +254,7 @@ impl Replica {
         }
         changes.push(Change::put(table, key.to_vec(), row));
         let durable = inner.commit(&mut live, changes)?;
-        Ok(Updated { told, state, minted: Some(minted), durable, early })
+        Ok(Updated { told: reply, state, minted: Some(minted), durable, early })
     }
 
     /// Removes delivered or expired hints, unless their digests have changed since.

@@ -45,11 +45,11 @@ impl Ring {
         shares
     }
 
-    /// The partition of a place in the hash space.
+    /// The partition of a position in the hash space.
     #[must_use]
     pub fn partition_of(&self, hash: u64) -> PartitionId {
-        let place = (u128::from(hash) * self.tokens.len() as u128) >> 64;
-        u32::try_from(place).unwrap_or(u32::MAX)
+        let partition = (u128::from(hash) * self.tokens.len() as u128) >> 64;
+        u32::try_from(partition).unwrap_or(u32::MAX)
     }
 
     /// The hashes of a partition: from the first, to before the second; `None` is the end of the space.

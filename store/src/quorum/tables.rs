@@ -50,7 +50,7 @@ impl QuorumNode {
     /// A node that joins copies the catalogue before it gets partitions.
     fn has_partitions(&self, node: &str) -> bool {
         let view = self.cluster.view();
-        view.placements().iter().flat_map(|place| &place.replicas).any(|replica| replica == node)
+        view.placements().iter().flat_map(|placement| &placement.replicas).any(|replica| replica == node)
     }
 
     /// Exchanges catalogues with all nodes that are up.

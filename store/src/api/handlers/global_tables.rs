@@ -70,8 +70,8 @@ impl Creation {
         constraints.one_of(&format!("{field}.tableClassOverride"), class, &classes);
         reject_override("ProvisionedThroughputOverride", self.provisioned_throughput_override.as_ref())?;
         reject_override("OnDemandThroughputOverride", self.on_demand_throughput_override.as_ref())?;
-        for (place, index) in (1..).zip(self.global_secondary_indexes.iter().flatten()) {
-            let field = format!("{field}.globalSecondaryIndexes.{place}.member.indexName");
+        for (position, index) in (1..).zip(self.global_secondary_indexes.iter().flatten()) {
+            let field = format!("{field}.globalSecondaryIndexes.{position}.member.indexName");
             constraints.required(&field, index.index_name.as_ref());
             change.indexes.extend(index.index_name.clone());
             reject_override("ProvisionedThroughputOverride", index.provisioned_throughput_override.as_ref())?;
@@ -103,8 +103,8 @@ pub(crate) fn replica_change(
     constraints.one_of("multiRegionConsistency", consistency, &["EVENTUAL", "STRONG"]);
     let mut change =
         ReplicaChange { is_strong: consistency.map(|mode| mode == "STRONG"), ..ReplicaChange::default() };
-    for (place, update) in (1..).zip(updates) {
-        let field = |name: &str| format!("replicaUpdates.{place}.member.{name}");
+    for (position, update) in (1..).zip(updates) {
+        let field = |name: &str| format!("replicaUpdates.{position}.member.{name}");
         match (&update.create, &update.update, &update.delete) {
             (Some(creation), None, None) => {
                 creation.add_to(&mut change, &field("create"), &mut constraints)?;

@@ -131,8 +131,8 @@ impl CreateRequest {
             ("globalSecondaryIndexes", true, &self.global_secondary_indexes),
         ];
         for (field, is_global, list) in lists {
-            for (place, index) in (1..).zip(list.iter().flatten()) {
-                index.check(is_global, &format!("{field}.{place}.member"), &mut constraints);
+            for (position, index) in (1..).zip(list.iter().flatten()) {
+                index.check(is_global, &format!("{field}.{position}.member"), &mut constraints);
             }
         }
         if let Some(stream) = &self.stream_specification {

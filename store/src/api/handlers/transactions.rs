@@ -87,14 +87,14 @@ fn constrain_token(constraints: &mut Constraints, token: Option<&String>) {
 /// The parts, if all are valid. Otherwise the transaction is cancelled; like DynamoDB, this names only the first invalid part.
 fn all_valid<T>(parts: Vec<Result<T, ApiError>>) -> Result<Vec<T>, ApiError> {
     let count = parts.len();
-    let valid = |(place, part): (usize, Result<T, ApiError>)| {
+    let valid = |(index, part): (usize, Result<T, ApiError>)| {
         part.map_err(|error| {
             // A missing table fails the request instead of cancelling the transaction.
             if error.exception != Exception::Validation {
                 return error;
             }
             let mut reasons = vec![None; count];
-            reasons[place] = Some(error);
+            reasons[index] = Some(error);
             ApiError::cancelled(reasons)
         })
     };

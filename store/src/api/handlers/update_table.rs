@@ -133,8 +133,8 @@ impl AlterRequest {
         if let Some(throughput) = &self.provisioned_throughput {
             throughput.check("provisionedThroughput", &mut constraints);
         }
-        for (place, update) in (1..).zip(self.updates()) {
-            let field = |name: &str| format!("globalSecondaryIndexUpdates.{place}.member.{name}");
+        for (position, update) in (1..).zip(self.updates()) {
+            let field = |name: &str| format!("globalSecondaryIndexUpdates.{position}.member.{name}");
             if let Some(index) = &update.create {
                 index.check(true, &field("create"), &mut constraints);
             }
@@ -296,19 +296,19 @@ impl AlterRequest {
             )));
         }
         let name = update.name().unwrap_or_default();
-        let place = schema.extras.global.iter().position(|index| index.name == name);
-        let place = place.ok_or(BackendError::IndexNotFound)?;
+        let position = schema.extras.global.iter().position(|index| index.name == name);
+        let position = position.ok_or(BackendError::IndexNotFound)?;
         match units {
             Some(_) if schema.billing == Billing::PayPerRequest => Err(refused(invalid(
                 "Neither ReadCapacityUnits nor WriteCapacityUnits can be specified when BillingMode is PAY_PER_REQUEST",
             ))),
             Some(units) => {
-                schema.extras.global[place].throughput = Some(units.units().map_err(refused)?);
+                schema.extras.global[position].throughput = Some(units.units().map_err(refused)?);
                 Ok(())
             }
             None if update.update.is_some() => Ok(()),
             None => {
-                schema.extras.global.remove(place);
+                schema.extras.global.remove(position);
                 limits.set(Some(name), OnDemand::default());
                 Ok(())
             }

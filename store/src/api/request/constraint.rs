@@ -128,12 +128,12 @@ impl Constraints {
 
     /// Fails with all violations, if there are any.
     pub(crate) fn finish(self) -> Result<(), ApiError> {
-        let told = &self.0[..self.0.len().min(MAX_REPORTED)];
-        if told.is_empty() {
+        let reported = &self.0[..self.0.len().min(MAX_REPORTED)];
+        if reported.is_empty() {
             return Ok(());
         }
-        let plural = if told.len() == 1 { "" } else { "s" };
-        let text = told.join("; ");
-        Err(ApiError::validation(format!("{} validation error{plural} detected: {text}", told.len())))
+        let plural = if reported.len() == 1 { "" } else { "s" };
+        let text = reported.join("; ");
+        Err(ApiError::validation(format!("{} validation error{plural} detected: {text}", reported.len())))
     }
 }

@@ -22,7 +22,7 @@ use crate::api::exception::Exception;
 /// A SerializationException: with DynamoDB's text when something has a wrong type, without one when the body is no JSON.
 pub(crate) fn read<T: DeserializeOwned>(body: &[u8]) -> Result<T, ApiError> {
     let mut json = serde_json::Deserializer::from_slice(body);
-    let read = T::deserialize(Checked { inner: &mut json, place: Place::Member });
+    let read = T::deserialize(Checked { inner: &mut json, location: Location::Member });
     read.and_then(|request| json.end().map(|()| request)).map_err(|error| {
         let (text, is_typed) = (error.to_string(), error.classify() == Category::Data);
         // serde_json adds where it was
@@ -33,7 +33,7 @@ pub(crate) fn read<T: DeserializeOwned>(body: &[u8]) -> Result<T, ApiError> {
 
 /// Where a value appears, which affects some messages.
 #[derive(Clone, Copy)]
-enum Place {
+enum Location {
     /// A member of a structure.
     Member,
     /// An element of a list or map.
@@ -56,12 +56,13 @@ enum Expected {
 /// A deserializer that checks each value against the expected type.
 struct Checked<D> {
     inner: D,
-    place: Place,
+    location: Location,
 }
 
 impl<'de, D: Deserializer<'de>> Checked<D> {
     fn want<V: Visitor<'de>>(self, expected: Expected, visitor: V) -> Result<V::Value, D::Error> {
-        let found = CheckedVisitor { visitor, expected, place: self.place, name_of_map: |_| String::new() };
+        let found =
+            CheckedVisitor { visitor, expected, location: self.location, name_of_map: |_| String::new() };
         self.inner.deserialize_any(found)
     }
 }
@@ -76,7 +77,7 @@ impl<'de, D: Deserializer<'de>> Deserializer<'de> for Checked<D> {
         self.inner.deserialize_ignored_any(visitor)
     }
     fn deserialize_option<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, D::Error> {
-        self.inner.deserialize_option(Optional { visitor, place: self.place })
+        self.inner.deserialize_option(Optional { visitor, location: self.location })
     }
     fn deserialize_bool<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, D::Error> {
         self.want(Expected::Boolean, visitor)
@@ -100,7 +101,7 @@ impl<'de, D: Deserializer<'de>> Deserializer<'de> for Checked<D> {
         self.inner.deserialize_any(CheckedVisitor {
             visitor,
             expected: Expected::Map,
-            place: self.place,
+            location: self.location,
             name_of_map,
         })
     }
@@ -123,7 +124,7 @@ impl<'de, D: Deserializer<'de>> Deserializer<'de> for Checked<D> {
 /// The visitor of a value that may be absent or null.
 struct Optional<V> {
     visitor: V,
-    place: Place,
+    location: Location,
 }
 
 impl<'de, V: Visitor<'de>> Visitor<'de> for Optional<V> {
@@ -139,7 +140,7 @@ impl<'de, V: Visitor<'de>> Visitor<'de> for Optional<V> {
         self.visitor.visit_none()
     }
     fn visit_some<D: Deserializer<'de>>(self, inner: D) -> Result<V::Value, D::Error> {
-        self.visitor.visit_some(Checked { inner, place: self.place })
+        self.visitor.visit_some(Checked { inner, location: self.location })
     }
 }
 
@@ -147,7 +148,7 @@ impl<'de, V: Visitor<'de>> Visitor<'de> for Optional<V> {
 struct CheckedVisitor<V> {
     visitor: V,
     expected: Expected,
-    place: Place,
+    location: Location,
     /// Names a map's type. It is a pointer so that structures, which never need it, do not instantiate its code.
     name_of_map: fn(V) -> String,
 }
@@ -168,22 +169,22 @@ impl<'de, V: Visitor<'de>> Visitor<'de> for OnlyMap<V> {
 
 impl<V> CheckedVisitor<V> {
     fn scalar<E: Error>(&self, found: &str) -> E {
-        E::custom(self.expected.instead_of(found, self.place))
+        E::custom(self.expected.instead_of(found, self.location))
     }
 }
 
 impl Expected {
     /// The message for an unexpected scalar, whose token DynamoDB's parser calls `found`.
-    fn instead_of(self, found: &str, place: Place) -> String {
+    fn instead_of(self, found: &str, location: Location) -> String {
         const NO_CAST: &str = "class sun.reflect.generics.reflectiveObjects.ParameterizedTypeImpl cannot be cast to class java.lang.Class (sun.reflect.generics.reflectiveObjects.ParameterizedTypeImpl and java.lang.Class are in module java.base of loader 'bootstrap')";
-        match (self, place) {
+        match (self, location) {
             (Expected::Boolean, _) => format!("{found} cannot be converted to Boolean"),
             (Expected::Number(name), _) => format!("{found} cannot be converted to {name}"),
             (Expected::Text, _) => format!("{found} cannot be converted to String"),
             (Expected::Bytes, _) => "only base-64-encoded strings are convertible to bytes".to_owned(),
-            (Expected::Structure(_), Place::Element) => "Unexpected value type in payload".to_owned(),
-            (Expected::List | Expected::Map, Place::Element) => NO_CAST.to_owned(),
-            (_, Place::Member) => "Unexpected field type".to_owned(),
+            (Expected::Structure(_), Location::Element) => "Unexpected value type in payload".to_owned(),
+            (Expected::List | Expected::Map, Location::Element) => NO_CAST.to_owned(),
+            (_, Location::Member) => "Unexpected field type".to_owned(),
         }
     }
 }
@@ -239,7 +240,9 @@ impl<'de, V: Visitor<'de>> Visitor<'de> for CheckedVisitor<V> {
 
     fn visit_seq<A: SeqAccess<'de>>(self, list: A) -> Result<V::Value, A::Error> {
         let kind = match self.expected {
-            Expected::List => return self.visitor.visit_seq(Elements { inner: list, place: Place::Element }),
+            Expected::List => {
+                return self.visitor.visit_seq(Elements { inner: list, location: Location::Element });
+            }
             Expected::Map => (self.name_of_map)(self.visitor),
             Expected::Structure(name) => format!("class {}", structure(name)),
             Expected::Boolean => "class java.lang.Boolean".to_owned(),
@@ -251,32 +254,32 @@ impl<'de, V: Visitor<'de>> Visitor<'de> for CheckedVisitor<V> {
     }
 
     fn visit_map<A: MapAccess<'de>>(self, map: A) -> Result<V::Value, A::Error> {
-        let place = match self.expected {
-            Expected::Map => Place::Element,
-            Expected::Structure(_) => Place::Member,
+        let location = match self.expected {
+            Expected::Map => Location::Element,
+            Expected::Structure(_) => Location::Member,
             _ => return Err(A::Error::custom("Start of structure or map found where not expected")),
         };
-        self.visitor.visit_map(Elements { inner: map, place })
+        self.visitor.visit_map(Elements { inner: map, location })
     }
 }
 
 /// The elements of a list, or the entries of a map or structure.
 struct Elements<A> {
     inner: A,
-    place: Place,
+    location: Location,
 }
 
 /// Checks one element.
 struct Seed<S> {
     seed: S,
-    place: Place,
+    location: Location,
 }
 
 impl<'de, S: DeserializeSeed<'de>> DeserializeSeed<'de> for Seed<S> {
     type Value = S::Value;
 
     fn deserialize<D: Deserializer<'de>>(self, inner: D) -> Result<S::Value, D::Error> {
-        self.seed.deserialize(Checked { inner, place: self.place })
+        self.seed.deserialize(Checked { inner, location: self.location })
     }
 }
 
@@ -284,7 +287,7 @@ impl<'de, A: SeqAccess<'de>> SeqAccess<'de> for Elements<A> {
     type Error = A::Error;
 
     fn next_element_seed<S: DeserializeSeed<'de>>(&mut self, seed: S) -> Result<Option<S::Value>, A::Error> {
-        self.inner.next_element_seed(Seed { seed, place: self.place })
+        self.inner.next_element_seed(Seed { seed, location: self.location })
     }
 }
 
@@ -296,6 +299,6 @@ impl<'de, A: MapAccess<'de>> MapAccess<'de> for Elements<A> {
     }
 
     fn next_value_seed<S: DeserializeSeed<'de>>(&mut self, seed: S) -> Result<S::Value, A::Error> {
-        self.inner.next_value_seed(Seed { seed, place: self.place })
+        self.inner.next_value_seed(Seed { seed, location: self.location })
     }
 }

@@ -54,7 +54,7 @@ pub(crate) enum BodyError {
 pub(crate) struct BufferedBody<'a> {
     bodies: &'a BodyPool,
     bytes: Vec<u8>,
-    place: Option<SemaphorePermit<'a>>,
+    permit: Option<SemaphorePermit<'a>>,
 }
 
 impl BodyPool {
@@ -107,7 +107,7 @@ impl BodyPool {
     }
 
     fn nothing(&self) -> BufferedBody<'_> {
-        BufferedBody { bodies: self, bytes: Vec::new(), place: None }
+        BufferedBody { bodies: self, bytes: Vec::new(), permit: None }
     }
 }
 
@@ -131,10 +131,10 @@ impl<'a> BufferedBody<'a> {
     fn grow(&mut self, capacity: usize) -> Result<(), BodyError> {
         let more =
             u32::try_from(capacity - self.bytes.capacity().max(SMALL)).map_err(|_| BodyError::NoRoom)?;
-        let place = self.bodies.room.try_acquire_many(more).map_err(|_| BodyError::NoRoom)?;
-        match &mut self.place {
-            Some(held) => held.merge(place),
-            None => self.place = Some(place),
+        let permit = self.bodies.room.try_acquire_many(more).map_err(|_| BodyError::NoRoom)?;
+        match &mut self.permit {
+            Some(held) => held.merge(permit),
+            None => self.permit = Some(permit),
         }
         self.bytes.reserve_exact(capacity - self.bytes.len());
         Ok(())

@@ -41,17 +41,17 @@ fn has<'a>(mut parts: impl Iterator<Item = &'a str>, name: &str) -> bool {
 fn missing_in_header(header: &str, headers: &HeaderMap) -> Option<String> {
     let parts = || header.split([',', ' ']).skip(1);
     let missing = IN_HEADER.iter().filter(|name| !has(parts(), name));
-    let mut told: String =
+    let mut message: String =
         missing.map(|name| format!("Authorization header requires '{name}' parameter. ")).collect();
     if !headers.contains_key("x-amz-date") && !headers.contains_key(DATE) {
-        told += "Authorization header requires existence of either a 'X-Amz-Date' or a 'Date' header. ";
+        message += "Authorization header requires existence of either a 'X-Amz-Date' or a 'Date' header. ";
     }
-    (!told.is_empty()).then(|| format!("{told}Authorization={header}"))
+    (!message.is_empty()).then(|| format!("{message}Authorization={header}"))
 }
 
 fn missing_in_query(query: &str) -> Option<String> {
     let missing = IN_QUERY.iter().filter(|name| !has(query.split('&'), name));
-    let told: String =
+    let message: String =
         missing.map(|name| format!("AWS query-string parameters must include '{name}'. ")).collect();
-    (!told.is_empty()).then(|| format!("{told}Re-examine the query-string parameters."))
+    (!message.is_empty()).then(|| format!("{message}Re-examine the query-string parameters."))
 }

@@ -1,9 +1,10 @@
 //! Keeps global indexes up to date, asynchronously.
 //!
 //! A partition's leader sends its items' index entries to the partitions that hold them. It first backfills the existing
-//! items, page by page. Then it sends the change log ([`crate::leader::state_machine::changelog`]) in order, from the place
-//! at which the index was created. An item that changes during the backfill is sent as it was read and then again for each
-//! change, so the last change leaves exactly the right entry. Each batch is acknowledged before the next is sent.
+//! items, page by page. Then it sends the change log ([`crate::leader::state_machine::changelog`]) in order, from the
+//! sequence number at which the index was created. An item that changes during the backfill is sent as it was read and then
+//! again for each change, so the last change leaves exactly the right entry. Each batch is acknowledged before the next is
+//! sent.
 //!
 //! The leader logs its progress periodically, and its successor resumes there. So updates may arrive twice, or late from a
 //! deposed leader. That is harmless: an index keeps a high-water mark for each source partition, and ignores older updates
@@ -37,7 +38,7 @@ use crate::leader::protocol::control::Phase;
 use crate::leader::protocol::derived::{FINISHED, Feed, IndexUpdate};
 use crate::leader::protocol::group::Role;
 use crate::leader::protocol::operation::{Operation, Outcome};
-use crate::leader::protocol::row_format::{entry_at, hash_of, place};
+use crate::leader::protocol::row_format::{entry_at, hash_of, sequence_number};
 use crate::leader::protocol::table::Table;
 use crate::leader::protocol::wire::{CATALOGUE, GroupId, partition_name};
 use crate::leader::raft::raft_group::RaftGroup;
@@ -73,7 +74,7 @@ struct Lag {
     oldest: Option<u64>,
     /// The propagation delay of the last change, in milliseconds.
     last: u64,
-    /// The place of the last change that was sent.
+    /// The sequence number of the last change that was sent.
     through: u64,
 }
 
@@ -164,7 +165,7 @@ impl Feeder {
     fn begin(&self, group: GroupId, mut feed: Feed, takes_over: bool) -> Cursor {
         if takes_over && self.router.bugs.has(Bug::IndexForgetsOnFailover) {
             let last = self.router.member(group).and_then(|member| member.status().last_log);
-            feed.through = feed.through.max(place(last.unwrap_or(0), 0));
+            feed.through = feed.through.max(sequence_number(last.unwrap_or(0), 0));
         }
         Cursor {
             feed,
@@ -262,7 +263,7 @@ impl Feeder {
     }
 }
 
-/// Changes of index entries, each with the place of its cause.
+/// Changes of index entries, each with the sequence number of its cause.
 type Changes = Vec<(u64, EntryChange)>;
 
 /// One partition's feed of one index, during a step.

@@ -81,7 +81,7 @@ struct Log {
     through: u64,
     /// How far the partition has been told that it is archived.
     noted: u64,
-    /// No record has a later place.
+    /// No record has a later sequence number.
     end: u64,
     /// Without a record if the pass read none.
     mark: Mark,
@@ -205,7 +205,7 @@ impl Cutter<'_> {
         self.router.route(group, Operation::Query(query)).await
     }
 
-    /// Reads all logs after these places; without any, only finds their ends. None if there is too much.
+    /// Reads all logs after these sequence numbers; without any, only finds their ends. None if there is too much.
     async fn pass(&self, after: Option<&BTreeMap<GroupId, u64>>) -> Result<Option<Pass>, BackendError> {
         let deadline = self.router.deadline();
         loop {

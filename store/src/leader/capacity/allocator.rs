@@ -88,11 +88,11 @@ impl Allocator {
             |(group, _)| (share(map, group), demands(group).sum::<f64>().max(limit * share(map, group)));
         let claims: Vec<_> = map.open().map(claim).collect();
         let rates = divide((limit + pool.balance / HORIZON).max(limit / 2.0), &claims);
-        let place = self.reports.range(..node).count();
+        let index = self.reports.range(..node).count();
         let grant = |((group, _), rate): ((_, _), f64)| {
             let least = IDLE * rate / self.reports.len() as f64;
             let claims: Vec<_> = demands(group).map(|demand| (1.0, demand.max(least))).collect();
-            ((resource, group), divide(rate, &claims)[place])
+            ((resource, group), divide(rate, &claims)[index])
         };
         map.open().zip(rates).map(grant).collect_tree()
     }
@@ -115,10 +115,10 @@ fn divide(total: f64, claims: &[(f64, f64)]) -> Vec<f64> {
     order.sort_by(|a, b| (claims[*a].1 / claims[*a].0).total_cmp(&(claims[*b].1 / claims[*b].0)));
     let weights: f64 = claims.iter().map(|(weight, _)| weight).sum();
     let (mut left, mut unserved, mut parts) = (total, weights, vec![0.0; claims.len()]);
-    for place in order {
-        let (weight, demand) = claims[place];
-        parts[place] = demand.min(left * weight / unserved.max(weight));
-        left -= parts[place];
+    for index in order {
+        let (weight, demand) = claims[index];
+        parts[index] = demand.min(left * weight / unserved.max(weight));
+        left -= parts[index];
         unserved -= weight;
     }
     parts.iter().zip(claims).map(|(part, (weight, _))| part + left * weight / weights).collect()

@@ -92,7 +92,7 @@ impl Regions {
     pub(crate) fn new(node: &str, regions: &BTreeMap<String, String>, connector: &Connector) -> Option<Self> {
         let (own, outsider) = (regions.get(node)?.clone(), connector.as_outsider());
         // So that the nodes of this region begin with different ones.
-        let place = regions
+        let index_in_region = regions
             .iter()
             .filter(|(_, region)| **region == own)
             .take_while(|(name, _)| *name != node)
@@ -101,7 +101,7 @@ impl Regions {
         for (node, region) in regions.iter().filter(|(_, region)| **region != own) {
             let nodes = others.entry(region.clone()).or_default();
             nodes.links.push(outsider.links(node, None));
-            nodes.turn = place.into();
+            nodes.turn = index_in_region.into();
         }
         Some(Self { own, others })
     }

@@ -25,7 +25,7 @@ use crate::leader::protocol::global_items::register::Register;
 use crate::leader::protocol::global_items::update::Update;
 use crate::leader::protocol::global_items::versions::Versions;
 use crate::leader::protocol::group::Role;
-use crate::leader::protocol::row_format::{item, place, versions_of};
+use crate::leader::protocol::row_format::{item, sequence_number, versions_of};
 use crate::leader::protocol::table::Table;
 use crate::leader::raft::raft_group::RaftGroup;
 use crate::leader::route::partitions::note;
@@ -90,7 +90,7 @@ impl Replicator {
             let (mut has_more, mut has_failed) = (false, false);
             for (id, (entry, global, mut feed)) in wanted {
                 if skips {
-                    feed.through = place(status.last_log.unwrap_or(0) + 1, 0);
+                    feed.through = sequence_number(status.last_log.unwrap_or(0) + 1, 0);
                 }
                 let noted = (feed, self.router.clock.now());
                 let begin = Progress { feed, backfill: (false, None), backfill_end: None, noted };
@@ -142,7 +142,7 @@ impl Replicator {
             let page = next_backfill(&rows, entry.id, &global.mode, &mut backfill);
             let (updates, is_last) = page.map_err(unreadable)?;
             let applied = member.state().position().applied.map_or(0, |id| id.index);
-            backfill_end = is_last.then(|| place(applied + 1, 0));
+            backfill_end = is_last.then(|| sequence_number(applied + 1, 0));
             updates
         };
         if !updates.is_empty() {

@@ -122,7 +122,7 @@ pub struct TableEntry {
     pub bytes: u64,
     /// How many of them transactions have locked.
     pub held: u64,
-    /// The place of the last deletion in a partition.
+    /// The sequence number of the last deletion in a partition.
     pub last_deletion: u64,
     /// A partition's index and stream state. Shared, since every request clones the entry.
     pub derived: Arc<Derived>,

@@ -53,7 +53,7 @@ pub(crate) enum Import {
     Restore(u64, Vec<(Vec<u8>, Option<Item>)>),
 }
 
-/// One log entry has places for 128 changes.
+/// One log entry has sequence numbers for 128 changes.
 pub(crate) const MAX_IMPORTED: usize = 128;
 
 /// A step of a split, in the parent's log.

@@ -33,7 +33,7 @@ pub struct Tally {
 /// A cursor's progress in a partition's change log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Feed {
-    /// It has all changes up to this place.
+    /// It has all changes up to this sequence number.
     pub through: u64,
     /// Whether its backfill is complete.
     pub is_filled: bool,
@@ -45,9 +45,9 @@ pub(crate) const FINISHED: u64 = u64::MAX;
 /// Where a stream begins and ends in a partition's log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Shard {
-    /// The first place that it covers.
+    /// The first sequence number that it covers.
     pub first: u64,
-    /// The place at which it ended.
+    /// The sequence number at which it ended.
     pub last: Option<u64>,
 }
 
@@ -60,7 +60,7 @@ pub struct IndexUpdate {
     pub index: IndexId,
     /// The partition of the items.
     pub source: u32,
-    /// The changes in order, each with the place of its cause in `source`, or 0 in a backfill. Empty when `source` is sealed
-    /// and has sent everything.
+    /// The changes in order, each with the sequence number of its cause in `source`, or 0 in a backfill. Empty when
+    /// `source` is sealed and has sent everything.
     pub changes: Vec<(u64, EntryChange)>,
 }

@@ -50,7 +50,7 @@ pub(crate) enum Query {
     Register { table: TableId, id: ReplicaId, key: Vec<u8> },
     /// The transactions that hold items.
     Held,
-    /// A page of the change log after a place, or after what the cursor has noted. A sealed partition serves it too.
+    /// A page of the change log after a sequence number, or after what the cursor has noted. A sealed partition serves it too.
     Log { table: TableId, cursor: u64, after: Option<u64> },
     /// Whether a cursor has noted everything and no transaction holds an item. A sealed partition serves it too.
     Drained { table: TableId, cursor: u64 },
@@ -103,7 +103,7 @@ pub(crate) type Rows = Vec<(Vec<u8>, Vec<u8>)>;
 pub(crate) struct LogPage {
     /// How far the cursor has been noted.
     pub(crate) noted: u64,
-    /// No record has a later place.
+    /// No record has a later sequence number.
     pub(crate) end: u64,
     pub(crate) is_sealed: bool,
     pub(crate) records: Vec<(u64, (Record, Trailer))>,

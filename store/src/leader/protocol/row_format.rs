@@ -30,24 +30,24 @@ pub(crate) const TOKENS_BY_END: EngineTable = PARTS + 3;
 /// How many changes one entry of the log may make, in bits: more than a transaction has.
 const CHANGES_BITS: u32 = 7;
 
-/// A stored item or index entry, with the [`place`] of the change that wrote it.
+/// A stored item or index entry, with the [`sequence_number`] of the change that wrote it.
 pub(crate) type Row = (u64, Item);
 
 /// A change's position in a partition's history: its log index, then its number within that entry. The third change of entry
-/// 5 has place 5 × 128 + 2.
-pub(crate) fn place(entry: u64, number: usize) -> u64 {
+/// 5 has sequence number 5 × 128 + 2.
+pub(crate) fn sequence_number(entry: u64, number: usize) -> u64 {
     (entry << CHANGES_BITS) + number as u64
 }
 
-/// The entry of the log that made the change at a place.
-pub(crate) fn entry_at(place: u64) -> u64 {
-    place >> CHANGES_BITS
+/// The entry of the log that made the change with this sequence number.
+pub(crate) fn entry_at(sequence: u64) -> u64 {
+    sequence >> CHANGES_BITS
 }
 
-/// The place of the change that wrote a row.
-pub(crate) fn place_of(row: &[u8]) -> io::Result<u64> {
-    let place = postcard::take_from_bytes(row);
-    place.map(|(place, _)| place).map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error))
+/// The sequence number of the change that wrote a row.
+pub(crate) fn sequence_of(row: &[u8]) -> io::Result<u64> {
+    let decoded = postcard::take_from_bytes(row);
+    decoded.map(|(sequence, _)| sequence).map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error))
 }
 
 /// The hash with which the storage key of an item or an index entry begins.

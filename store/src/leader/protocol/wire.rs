@@ -88,7 +88,7 @@ pub struct Look {
 pub struct Seen {
     /// The item, if it exists and was requested.
     pub item: Option<Item>,
-    /// The place of the item's last change; for an absent item, that of its table's last deletion.
+    /// The sequence number of the item's last change; for an absent item, that of its table's last deletion.
     pub place: u64,
     /// Whether a transaction has locked it.
     pub is_held: bool,

@@ -167,7 +167,7 @@ mod tests {
     }
 
     /// Up to where the follower is said to have the log, answer by answer, while much time passes.
-    fn told(pipeline: &mut Pipeline<'_>, clock: &ManualClock) -> Vec<Option<u64>> {
+    fn acknowledged(pipeline: &mut Pipeline<'_>, clock: &ManualClock) -> Vec<Option<u64>> {
         let step = |_| {
             clock.advance(LINGER);
             Some(pipeline.next().now_or_never()??.unwrap().ok().flatten().map(|last| last.index))
@@ -175,8 +175,8 @@ mod tests {
         (0..100).filter_map(step).collect()
     }
 
-    fn answer(follower: &Follower, place: usize, answer: AppendEntriesResponse<TypeConfig>) -> usize {
-        let (entries, to) = follower.lock().remove(place).unwrap();
+    fn answer(follower: &Follower, index: usize, answer: AppendEntriesResponse<TypeConfig>) -> usize {
+        let (entries, to) = follower.lock().remove(index).unwrap();
         to.send(answer).unwrap();
         entries
     }
@@ -185,14 +185,17 @@ mod tests {
     fn a_window_of_requests_is_under_way_and_answered_in_order_until_one_is_refused() {
         let (follower, clock) = (Follower::default(), ManualClock::new(Mono(0), 0));
         let mut pipeline = pipeline(vec![2; 50], &follower, &clock);
-        assert_eq!((told(&mut pipeline, &clock), follower.lock().len()), (vec![], WINDOW));
+        assert_eq!((acknowledged(&mut pipeline, &clock), follower.lock().len()), (vec![], WINDOW));
         answer(&follower, 1, AppendEntriesResponse::Success);
-        assert_eq!(told(&mut pipeline, &clock), []);
+        assert_eq!(acknowledged(&mut pipeline, &clock), []);
         answer(&follower, 0, AppendEntriesResponse::Success);
-        assert_eq!((told(&mut pipeline, &clock), follower.lock().len()), (vec![Some(2), Some(4)], WINDOW));
+        assert_eq!(
+            (acknowledged(&mut pipeline, &clock), follower.lock().len()),
+            (vec![Some(2), Some(4)], WINDOW)
+        );
         answer(&follower, 0, AppendEntriesResponse::Conflict);
         answer(&follower, 0, AppendEntriesResponse::Success);
-        assert_eq!(told(&mut pipeline, &clock), [None]);
+        assert_eq!(acknowledged(&mut pipeline, &clock), [None]);
         assert!(matches!(pipeline.next().now_or_never(), Some(None)));
     }
 
@@ -201,11 +204,11 @@ mod tests {
         for (sizes, second, last) in [(vec![2, 0], 0, 2), (vec![2, 0, 0, 3], 3, 5)] {
             let (follower, clock) = (Follower::default(), ManualClock::new(Mono(0), 0));
             let mut pipeline = pipeline(sizes, &follower, &clock);
-            assert_eq!((told(&mut pipeline, &clock), follower.lock().len()), (vec![], 2));
+            assert_eq!((acknowledged(&mut pipeline, &clock), follower.lock().len()), (vec![], 2));
             answer(&follower, 0, AppendEntriesResponse::Success);
-            assert_eq!(told(&mut pipeline, &clock), []);
+            assert_eq!(acknowledged(&mut pipeline, &clock), []);
             assert_eq!(answer(&follower, 0, AppendEntriesResponse::Success), second);
-            assert_eq!(told(&mut pipeline, &clock), [Some(last)]);
+            assert_eq!(acknowledged(&mut pipeline, &clock), [Some(last)]);
         }
     }
 }

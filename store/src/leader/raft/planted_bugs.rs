@@ -243,17 +243,17 @@ impl Planted {
     }
 
     fn write_alone(&self, write: Write<'_>) -> Result<Reply, ProposeError> {
-        let place = (write.table, write.mutation.key.clone());
+        let table_and_key = (write.table, write.mutation.key.clone());
         let mut alone = self.alone.lock();
-        let old = match alone.get(&place) {
+        let old = match alone.get(&table_and_key) {
             Some(item) => item.clone(),
             None => self.stored(write)?,
         };
         let (reply, change) = self.decide(write, old.as_ref());
         match change {
             Change::Keep => {}
-            Change::Put(item) => drop(alone.insert(place, Some(item))),
-            Change::Delete => drop(alone.insert(place, None)),
+            Change::Put(item) => drop(alone.insert(table_and_key, Some(item))),
+            Change::Delete => drop(alone.insert(table_and_key, None)),
         }
         Ok(reply)
     }

@@ -32,8 +32,8 @@ const FED_AT_ONCE: (usize, usize) = (1000, 1 << 20);
 /// A record's header: its stream, 0 for none, and the group's age at which the stream no longer needs it.
 type Head = [u8; 16];
 
-/// Appends the record of a change at a [`place`](crate::leader::protocol::row_format::place), when the group's age is
-/// `age_ms`.
+/// Appends the record of a change at a [`sequence_number`](crate::leader::protocol::row_format::sequence_number), when
+/// the group's age is `age_ms`.
 pub(crate) fn remember(
     rows: &mut GroupWrite<'_>,
     entry: &Table,
@@ -53,7 +53,8 @@ pub(crate) fn remember(
     Ok(rows.put(records_of(entry.id), &at.to_be_bytes(), &value)?)
 }
 
-/// Of up to `limit` records that no cursor or stream needs any more, the place of the last, and of the last in a stream.
+/// Of up to `limit` records that no cursor or stream needs any more, the sequence number of the last, and of the last in
+/// a stream.
 fn unneeded(
     rows: &impl GroupRows,
     entry: &Table,
@@ -62,7 +63,7 @@ fn unneeded(
 ) -> io::Result<(Option<u64>, Option<u64>)> {
     let fed = entry.derived.feeds.values().map(|feed| feed.through).min().unwrap_or(u64::MAX);
     let (mut last, mut shown, mut count) = (None, None, 0);
-    let mut visit = |key: &[u8], value: &[u8]| match (place_in(key), split(value)) {
+    let mut visit = |key: &[u8], value: &[u8]| match (sequence_in(key), split(value)) {
         (Some(at), Some((_, until, _))) if at <= fed && until <= age_ms && count < limit => {
             (last, count) = (Some(at), count + 1);
             shown = last.filter(|_| until > 0).or(shown);
@@ -95,18 +96,18 @@ pub(crate) fn trim(rows: &mut GroupWrite<'_>, entry: &mut Table, age_ms: u64) ->
     Ok(())
 }
 
-/// Reads a table's changes after a place, for indexes.
-pub(crate) fn behind(rows: &impl GroupRows, table: TableId, place: u64) -> io::Result<Vec<(u64, Record)>> {
-    read(rows, table, place.saturating_add(1), FED_AT_ONCE, |_| true, |record: &Record| record)
+/// Reads a table's changes after a sequence number, for indexes.
+pub(crate) fn behind(rows: &impl GroupRows, table: TableId, after: u64) -> io::Result<Vec<(u64, Record)>> {
+    read(rows, table, after.saturating_add(1), FED_AT_ONCE, |_| true, |record: &Record| record)
 }
 
 /// The same with their trailers, for a cursor of a region or of the archive.
 pub(crate) fn exported(
     rows: &impl GroupRows,
     table: TableId,
-    place: u64,
+    after: u64,
 ) -> io::Result<Vec<(u64, (Record, Trailer))>> {
-    read(rows, table, place.saturating_add(1), FED_AT_ONCE, |_| true, |both: &(Record, Trailer)| &both.0)
+    read(rows, table, after.saturating_add(1), FED_AT_ONCE, |_| true, |both: &(Record, Trailer)| &both.0)
 }
 
 /// Reads a part of a stream's shard; none when there is no such stream.
@@ -137,7 +138,7 @@ fn read<T: DeserializeOwned>(
         return Ok(found);
     }
     let mut visit = |key: &[u8], value: &[u8]| {
-        let (Some(at), Some((stream, _, record))) = (place_in(key), split(value)) else {
+        let (Some(at), Some((stream, _, record))) = (sequence_in(key), split(value)) else {
             return ControlFlow::Continue(());
         };
         if !wanted(stream) {
@@ -165,7 +166,7 @@ fn read<T: DeserializeOwned>(
     outcome.map(|()| found)
 }
 
-fn place_in(key: &[u8]) -> Option<u64> {
+fn sequence_in(key: &[u8]) -> Option<u64> {
     Some(u64::from_be_bytes(key.try_into().ok()?))
 }
 

@@ -1,6 +1,6 @@
 //! Creates, alters and drops a table in one partition.
 //!
-//! Versions may arrive out of order or twice; only a newer one has an effect, from its place in the partition's log onwards.
+//! Versions may arrive out of order or twice; only a newer one has an effect, from its entry in the partition's log onwards.
 //! A global index that is added to an existing table starts with a feed that needs a backfill.
 
 use std::collections::btree_map::Entry;
@@ -13,7 +13,7 @@ use crate::item::TableSchema;
 use crate::item::index::{Index, IndexId};
 use crate::leader::protocol::command::{TableEntry, TableId, TableState};
 use crate::leader::protocol::derived::{Feed, Shard};
-use crate::leader::protocol::row_format::{holds_of, place, records_of, side_tables};
+use crate::leader::protocol::row_format::{holds_of, records_of, sequence_number, side_tables};
 use crate::leader::protocol::table::{Entries, Table};
 
 /// Creates a table at a log entry, or updates it to a newer version.
@@ -24,7 +24,7 @@ pub(crate) fn open(
     schema: TableSchema,
     log_entry: u64,
 ) -> io::Result<()> {
-    let at = place(log_entry, 0);
+    let at = sequence_number(log_entry, 0);
     let is_new = !tables.contains_key(&table);
     let entry = match tables.entry(table) {
         // A table is altered only after every partition has it, so this one has dropped it since.

@@ -28,7 +28,7 @@ pub(crate) fn of_local(
     schema.extras.local.iter().flat_map(changes).collect()
 }
 
-/// Writes or deletes one entry, for the item change at place `at`.
+/// Writes or deletes one entry, for the item change with the sequence number `at`.
 pub(crate) fn put(
     rows: &mut GroupWrite<'_>,
     entry: &mut Table,

@@ -19,7 +19,7 @@ use crate::leader::protocol::derived::Tally;
 use crate::leader::protocol::global_items::update::{Trailer, Update};
 use crate::leader::protocol::global_items::versions::Versions;
 use crate::leader::protocol::operation::Outcome;
-use crate::leader::protocol::row_format::{encode, is_held, item, place};
+use crate::leader::protocol::row_format::{encode, is_held, item, sequence_number};
 use crate::leader::protocol::table::Table;
 use crate::leader::protocol::transaction::AttemptId;
 use crate::mutation::{Action, Applied, Change, Mutation, MutationRefused, Semantics, apply_as};
@@ -59,8 +59,8 @@ pub(crate) struct Cause {
 }
 
 impl Cause {
-    fn place(&self) -> u64 {
-        place(self.entry, self.number)
+    fn sequence_number(&self) -> u64 {
+        sequence_number(self.entry, self.number)
     }
 }
 
@@ -173,10 +173,10 @@ impl Items {
         update: Option<Update>,
     ) -> io::Result<()> {
         if let Some(item) = new {
-            rows.put(entry.id, key, &encode(&(cause.place(), item))?)?;
+            rows.put(entry.id, key, &encode(&(cause.sequence_number(), item))?)?;
         } else {
             rows.delete(entry.id, key)?;
-            entry.last_deletion = cause.place();
+            entry.last_deletion = cause.sequence_number();
         }
         let mut tally = Tally { items: entry.items, bytes: entry.bytes };
         tally.change(old, new);
@@ -207,14 +207,14 @@ impl Items {
             changes = self.put_off(entry.id, changes);
         }
         for (index, change) in changes {
-            index_entries::put(rows, entry, index, cause.place(), &change)?;
+            index_entries::put(rows, entry, index, cause.sequence_number(), &change)?;
         }
         let is_lost = (self.bugs.has(Bug::StreamRecordLost) && cause.entry % 16 == 7)
             || (self.bugs.has(Bug::RestoreSkipsIndex) && entry.is_restoring() && cause.number == 0);
         if entry.logs_changes() && !is_lost {
             let (old, new) = (old.cloned(), new.cloned());
             let record = Record { at_ms: cause.at_ms, old, new, has_expired: cause.has_expired };
-            changelog::remember(rows, entry, cause.place(), cause.age_ms, (&record, trailer))?;
+            changelog::remember(rows, entry, cause.sequence_number(), cause.age_ms, (&record, trailer))?;
             self.has_news = true;
         }
         Ok(())

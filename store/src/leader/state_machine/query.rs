@@ -10,7 +10,7 @@ use crate::engine::{self, Direction, GroupRows};
 use crate::item::key::KeyRange;
 use crate::leader::protocol::global_items::register::Register;
 use crate::leader::protocol::operation::{LogPage, Operation, Outcome, Query, Rows};
-use crate::leader::protocol::row_format::place;
+use crate::leader::protocol::row_format::sequence_number;
 use crate::leader::protocol::table::Table;
 
 /// The bytes of rows after which a page ends.
@@ -28,7 +28,7 @@ pub(crate) fn respond(state: &GroupState, query: &Query) -> io::Result<Outcome> 
         Query::Log { table, cursor, after } => {
             let Some((_, feed)) = feed_of(table, cursor) else { return Ok(Outcome::NoSuchTable) };
             let records = changelog::exported(&rows, table, after.unwrap_or(feed.through))?;
-            let end = place(position.applied.map_or(0, |id| id.index) + 1, 0) - 1;
+            let end = sequence_number(position.applied.map_or(0, |id| id.index) + 1, 0) - 1;
             Outcome::Log(LogPage { noted: feed.through, end, is_sealed, records })
         }
         Query::Drained { table, cursor } => {

@@ -18,7 +18,7 @@ use crate::leader::protocol::command::{Command, Reply};
 use crate::leader::protocol::control::{PHASE, Phase, SplitStep};
 use crate::leader::protocol::operation::Outcome;
 use crate::leader::protocol::row_format::{
-    TOKENS, TOKENS_BY_END, decode, encode, entries_of, item, place, records_of, side_tables,
+    TOKENS, TOKENS_BY_END, decode, encode, entries_of, item, records_of, sequence_number, side_tables,
 };
 use crate::leader::protocol::table::Table;
 use crate::mutation::apply;
@@ -113,7 +113,7 @@ pub(crate) fn step(rows: &mut GroupWrite<'_>, position: &mut Position, step: Spl
 /// Records the seal, and ends the open shards.
 fn seal(rows: &mut GroupWrite<'_>, position: &mut Position, at: u64) -> io::Result<()> {
     rows.set_meta(SEAL, Some(&encode(&Seal { at, position: position.clone() })?))?;
-    let end = place(position.applied.map_or(0, |id| id.index), 0);
+    let end = sequence_number(position.applied.map_or(0, |id| id.index), 0);
     for entry in Arc::make_mut(&mut position.tables).values_mut() {
         for shard in entry.derived().shards.values_mut() {
             shard.last.get_or_insert(end);

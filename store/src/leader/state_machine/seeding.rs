@@ -23,7 +23,7 @@ use crate::leader::protocol::control::Phase;
 use crate::leader::protocol::derived::{Derived, Feed, Shard, Tally};
 use crate::leader::protocol::map::PartitionMap;
 use crate::leader::protocol::row_format::{
-    Row, TOKENS, TOKENS_BY_END, decode, encode, entries_of, hash_of, place, side_tables,
+    Row, TOKENS, TOKENS_BY_END, decode, encode, entries_of, hash_of, sequence_number, side_tables,
 };
 use crate::leader::protocol::table::Entries;
 use crate::leader::protocol::types::{NodeId, StoredMembership};
@@ -105,7 +105,7 @@ impl Seeder for Inheritance {
         (applied.leader_id.term, applied.leader_id.node_id) = (0, 0);
         position.applied = Some(applied);
         position.membership = StoredMembership::new(Some(applied), position.membership.membership().clone());
-        let (first, mut metas) = (place(applied.index + 1, 0), Vec::new());
+        let (first, mut metas) = (sequence_number(applied.index + 1, 0), Vec::new());
         let tally = |table| tallies.get(&table).copied().unwrap_or_default();
         for entry in Arc::make_mut(&mut position.tables).values_mut() {
             let (extras, fed) = (&entry.schema.extras, Feed { through: first - 1, is_filled: true });

@@ -24,7 +24,9 @@ use crate::item::{Item, PrimaryKey, TableSchema};
 use crate::leader::protocol::command::TableId;
 use crate::leader::protocol::control::{MAP, Phase};
 use crate::leader::protocol::map::PartitionMap;
-use crate::leader::protocol::row_format::{Row, decode, encode, entries_of, holds_of, item, place, place_of};
+use crate::leader::protocol::row_format::{
+    Row, decode, encode, entries_of, holds_of, item, sequence_number, sequence_of,
+};
 use crate::leader::protocol::table::Entries;
 use crate::leader::protocol::types::{LogId, StoredMembership};
 use crate::leader::protocol::wire::{Look, RangeRead, Seen};
@@ -150,18 +152,18 @@ impl GroupState {
             let is_held = rows.get(holds_of(*table), &key)?.is_some();
             seen.push(match rows.get(*table, &key)? {
                 Some(row) if look.shows_items => {
-                    let (place, item): Row = decode(&row)?;
-                    Seen { item: Some(item), place, is_held }
+                    let (sequence, item): Row = decode(&row)?;
+                    Seen { item: Some(item), place: sequence, is_held }
                 }
-                Some(row) => Seen { item: None, place: place_of(&row)?, is_held },
+                Some(row) => Seen { item: None, place: sequence_of(&row)?, is_held },
                 None => {
                     // From the same snapshot as the rows, or a later deletion would be missed.
                     let tables = match &mut tables {
                         Some(tables) => tables,
                         none => none.insert(position_in(&rows)?.tables),
                     };
-                    let place = tables.get(table).map_or(0, |entry| entry.last_deletion);
-                    Seen { item: None, place, is_held }
+                    let sequence = tables.get(table).map_or(0, |entry| entry.last_deletion);
+                    Seen { item: None, place: sequence, is_held }
                 }
             });
         }
@@ -202,7 +204,7 @@ impl GroupState {
         if read.max_items == 0 {
             return Ok(Ok((Vec::new(), true)));
         }
-        // Scans have no place in the hash space, and a split would not spread them.
+        // Scans have no position in the hash space, and a split would not spread them.
         if let (Bound::Included(low) | Bound::Excluded(low), false) =
             (&read.low, read.high == Bound::Unbounded)
         {
@@ -257,11 +259,16 @@ impl GroupState {
         // From the same snapshot as the rows: a shard that ended later may have more records.
         let position = position_in(&rows)?;
         let Some(entry) = position.tables.get(&table) else { return Ok(Err(NoSuchTable)) };
-        changelog::shard(&rows, entry, place(position.applied.map_or(0, |last| last.index + 1), 0), read)
-            .map(Ok)
+        changelog::shard(
+            &rows,
+            entry,
+            sequence_number(position.applied.map_or(0, |last| last.index + 1), 0),
+            read,
+        )
+        .map(Ok)
     }
 
-    /// A table's changes after a place.
+    /// A table's changes after a sequence number.
     pub(crate) fn behind(&self, table: TableId, position: u64) -> io::Result<Vec<(u64, Record)>> {
         changelog::behind(&self.rows(), table, position)
     }

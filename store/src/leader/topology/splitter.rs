@@ -322,8 +322,8 @@ impl Splitter {
             }
             let committed = unfinished.committed.iter();
             try_join_all(committed.map(|(id, guests)| resolution::settle(router, *id, guests, true))).await?;
-            let told = unfinished.committed.iter().map(|(id, _)| *id).collect();
-            router.propose(group, Command::Forget(told)).await?;
+            let settled = unfinished.committed.iter().map(|(id, _)| *id).collect();
+            router.propose(group, Command::Forget(settled)).await?;
         }
     }
 

@@ -180,7 +180,7 @@ impl Coordinator {
         }
         let steps = self.router.split(steps);
         // By the same map as the steps.
-        let home = steps.iter().find(|(_, (places, _))| places.contains(&0)).map(|(group, _)| *group);
+        let home = steps.iter().find(|(_, (indexes, _))| indexes.contains(&0)).map(|(group, _)| *group);
         let home = home.unwrap_or_else(|| self.router.group_of(0));
         let keep_ms = u64::try_from(self.keep.as_millis()).unwrap_or(u64::MAX);
         let token = |text| Token { text, fingerprint: transaction.fingerprint(), keep_ms };
@@ -386,10 +386,10 @@ impl Coordinator {
         loop {
             self.world.clock.sleep(POLL).await;
             let settled = std::mem::take(&mut *self.settled.lock());
-            let told = settled.into_iter().map(|(home, attempts)| async move {
+            let proposals = settled.into_iter().map(|(home, attempts)| async move {
                 self.report(home, self.router.propose(home, Command::Forget(attempts)).await.map(drop));
             });
-            join_all(told).await;
+            join_all(proposals).await;
         }
     }
 }
@@ -424,17 +424,17 @@ impl Votes {
     }
 
     fn add(&mut self, attempt: &Attempt, group: GroupId, answer: Prepared) {
-        let places = attempt.steps.get(&group).map(|(places, _)| places.as_slice()).unwrap_or_default();
+        let indexes = attempt.steps.get(&group).map(|(indexes, _)| indexes.as_slice()).unwrap_or_default();
         match answer {
             Prepared::Held(images) => {
-                for (place, image) in places.iter().zip(images) {
-                    self.images[*place] = image;
+                for (index, image) in indexes.iter().zip(images) {
+                    self.images[*index] = image;
                 }
             }
             Prepared::Refused(refusals) => {
                 self.all_hold = false;
-                for (place, refusal) in places.iter().zip(refusals) {
-                    self.refusals[*place] = refusal;
+                for (index, refusal) in indexes.iter().zip(refusals) {
+                    self.refusals[*index] = refusal;
                 }
             }
             _ => self.all_hold = false,

@@ -62,10 +62,10 @@ impl Reader<'_> {
         keys: &Split<(TableId, PrimaryKey)>,
         shows_items: bool,
     ) -> Result<Option<Vec<Seen>>, BackendError> {
-        let looks = keys.iter().map(|(group, (places, keys))| async move {
+        let looks = keys.iter().map(|(group, (indexes, keys))| async move {
             let look = Operation::Look(Look { keys: keys.clone(), shows_items });
             match self.router.route(*group, look).await? {
-                Outcome::Seen(seen) => Ok(Some(places.iter().copied().zip(seen))),
+                Outcome::Seen(seen) => Ok(Some(indexes.iter().copied().zip(seen))),
                 Outcome::Sealed => Ok(None),
                 Outcome::NoSuchTable => {
                     Err(BackendError::TableNotFound(String::from("one of the transaction's")))

@@ -34,7 +34,7 @@ pub(crate) async fn decide(
     commits: bool,
 ) -> Result<bool, BackendError> {
     match propose_unless_gone(router, home, Command::Decide { attempt, commits }).await? {
-        Outcome::Applied(Reply::Decided(took_place)) => Ok(took_place),
+        Outcome::Applied(Reply::Decided(committed)) => Ok(committed),
         Outcome::Sealed => Ok(false),
         other => Err(odd(&other)),
     }
@@ -58,9 +58,9 @@ pub(crate) async fn end(
     attempt: AttemptId,
     home: Option<GroupId>,
 ) -> Result<bool, BackendError> {
-    let took_place = decide(router, attempt, home.unwrap_or(group), false).await?;
+    let committed = decide(router, attempt, home.unwrap_or(group), false).await?;
     if home.is_some() {
-        settle(router, attempt, &[group], took_place).await?;
+        settle(router, attempt, &[group], committed).await?;
     }
-    Ok(took_place)
+    Ok(committed)
 }

@@ -85,7 +85,7 @@ impl View {
         self.voters.iter().all(|voters| voters.intersection(nodes).count() * 2 > voters.len())
     }
 
-    /// The placement of a place in the hash space.
+    /// The placement of a position in the hash space.
     pub(crate) fn placement(&self, hash: u64) -> &Placement {
         self.placement_of(self.ring.partition_of(hash))
     }

@@ -380,14 +380,14 @@ impl Topology {
             }),
             has_started: !record.disks.is_empty() || name_of(id) != id,
         };
-        let partition = |place: &Placement| {
-            let (first, end) = self.node.cluster.ring.hashes(place.partition);
+        let partition = |placement: &Placement| {
+            let (first, end) = self.node.cluster.ring.hashes(placement.partition);
             PartitionView {
-                name: partition_name(place.partition),
+                name: partition_name(placement.partition),
                 range: (first, end.map_or(u64::MAX, |end| end - 1)),
-                replicas: place.replicas.iter().map(|id| name_of(id).to_owned()).collect(),
+                replicas: placement.replicas.iter().map(|id| name_of(id).to_owned()).collect(),
                 parent: None,
-                state: String::from(if place.groups.is_empty() { "active" } else { "moving" }),
+                state: String::from(if placement.groups.is_empty() { "active" } else { "moving" }),
             }
         };
         ClusterView {

@@ -18,10 +18,10 @@ impl QuorumNode {
     /// Ranges with equal Merkle roots are skipped, so an interrupted transfer resumes.
     pub(crate) async fn fill_partitions(&self, shape: u64) -> Outcome {
         let mut sources: BTreeMap<String, Vec<PartitionId>> = BTreeMap::new();
-        for place in self.cluster.view().placements() {
-            if self.cluster.owns(place) && !place.replicas.iter().any(|id| id == self.cluster.me()) {
-                for source in &place.replicas {
-                    sources.entry(source.clone()).or_default().push(place.partition);
+        for placement in self.cluster.view().placements() {
+            if self.cluster.owns(placement) && !placement.replicas.iter().any(|id| id == self.cluster.me()) {
+                for source in &placement.replicas {
+                    sources.entry(source.clone()).or_default().push(placement.partition);
                 }
             }
         }
@@ -70,10 +70,10 @@ impl QuorumNode {
             let mut range = self.replica.range_of(partition);
             loop {
                 let view = self.cluster.view();
-                let place = view.placement_of(partition);
+                let placement = view.placement_of(partition);
                 let is_ready =
-                    !place.owners.is_empty() && place.owners.iter().all(|id| self.cluster.is_up(id));
-                if self.cluster.owns(place) || !is_ready {
+                    !placement.owners.is_empty() && placement.owners.iter().all(|id| self.cluster.is_up(id));
+                if self.cluster.owns(placement) || !is_ready {
                     break;
                 }
                 let (rows, _) = self.replica.page(table, &range, PAGE)?;
@@ -81,7 +81,7 @@ impl QuorumNode {
                 range.0 = Bound::Excluded(last.clone());
                 let digests: Vec<_> = rows.iter().map(|(key, state)| (key.clone(), state.digest())).collect();
                 let request = Request::Exchange { table, rows };
-                for owner in &place.owners {
+                for owner in &placement.owners {
                     self.cluster.peers.ask_in_background(owner, &request).await?;
                 }
                 for (key, digest) in digests {

@@ -50,14 +50,14 @@ impl QuorumNode {
         ask: &Ask,
     ) -> Result<Written, BackendError> {
         let view = self.cluster.view();
-        let place = view.placement(mutation.key.partition_hash());
+        let placement = view.placement(mutation.key.partition_hash());
         let within = self.options.request_timeout;
-        if self.cluster.owns(place) {
+        if self.cluster.owns(placement) {
             return self.coordinate(entry, mutation, ask, within).await;
         }
         let deadline = self.world.clock.now() + within;
         let mut why = String::from("no owner of the item is believed to be up");
-        for node in place.owners.iter().chain(&place.stand_ins) {
+        for node in placement.owners.iter().chain(&placement.stand_ins) {
             let left = deadline.saturating_since(self.world.clock.now());
             if node == self.cluster.me() {
                 return self.coordinate(entry, mutation, ask, left).await;
@@ -97,8 +97,8 @@ impl QuorumNode {
         let context = context.map_err(|error| BackendError::Validation(error.to_string()))?;
         let key = mutation.key.storage_key();
         let view = self.cluster.view();
-        let place = view.placement(mutation.key.partition_hash());
-        let plan = self.plan_write(&view, place.partition, w)?;
+        let placement = view.placement(mutation.key.partition_hash());
+        let plan = self.plan_write(&view, placement.partition, w)?;
         let seen = if needs_to_read(&mutation, ask) {
             self.gather(&view, entry.id, &key, self.options.strong(), deadline).await?
         } else {
@@ -107,16 +107,16 @@ impl QuorumNode {
         let decide = |state: &State| decision(entry, &mutation, context, state);
         let updated = self.replica.update(entry.id, &key, &seen, &plan.hinted_here, decide);
         let updated = updated.map_err(|error| BackendError::Unavailable(error.to_string()))?;
-        let Updated { told, state, minted, durable, early } = updated;
-        let partition = partition_name(place.partition);
+        let Updated { told: reply, state, minted, durable, early } = updated;
+        let partition = partition_name(placement.partition);
         let Some(minted) = minted else {
             let extension = extension(&state, String::new(), None, ask.siblings);
-            return Ok(Written { reply: told, partition, extension: Some(extension) });
+            return Ok(Written { reply, partition, extension: Some(extension) });
         };
         let durable = if early { durable } else { self.await_durable(durable, deadline).await? };
         let extension = extension(&state, minted.dot.to_string(), Some(minted.timestamp), ask.siblings);
         self.replicate(entry.id, key, state, durable, plan, w, deadline).await?;
-        Ok(Written { reply: told, partition, extension: Some(extension) })
+        Ok(Written { reply, partition, extension: Some(extension) })
     }
 
     /// Waits until this node has a write on disk.
@@ -131,19 +131,20 @@ impl QuorumNode {
 
     /// Chooses a write's replicas. Fails, before anything is stored, if too few nodes are believed to be up.
     fn plan_write(&self, view: &Arc<View>, partition: PartitionId, w: usize) -> Result<Plan, BackendError> {
-        let place = view.placement_of(partition);
+        let placement = view.placement_of(partition);
         let me = self.cluster.me();
-        let owns = self.cluster.owns(place);
-        if !self.cluster.may_coordinate(place) {
+        let owns = self.cluster.owns(placement);
+        if !self.cluster.may_coordinate(placement) {
             return Err(BackendError::Unavailable(format!("{me} is no owner of the item")));
         }
-        let spares: VecDeque<String> = place
+        let spares: VecDeque<String> = placement
             .stand_ins
             .iter()
             .filter(|node| node.as_str() != me && self.cluster.is_up(node))
             .cloned()
             .collect();
-        let owners: Vec<String> = place.owners.iter().filter(|node| node.as_str() != me).cloned().collect();
+        let owners: Vec<String> =
+            placement.owners.iter().filter(|node| node.as_str() != me).cloned().collect();
         let up = owners.iter().filter(|owner| self.cluster.is_up(owner)).count();
         if 1 + up + spares.len() < w {
             let reachable = 1 + up + spares.len();
@@ -151,7 +152,7 @@ impl QuorumNode {
                 "{w} nodes must have it and {reachable} can be reached"
             )));
         }
-        if !self.cluster.has_groups(place, w, |node| self.cluster.is_up(node)) {
+        if !self.cluster.has_groups(placement, w, |node| self.cluster.is_up(node)) {
             let reason =
                 format!("the item is moving, and fewer than {w} of its old or new owners can be reached");
             return Err(BackendError::Unavailable(reason));
@@ -188,7 +189,7 @@ impl QuorumNode {
         let request = encoded(&request).map_err(|error| BackendError::Unknown(error.to_string()))?;
         let (owners, spares) = (plan.owners, Mutex::new(plan.spares));
         let delivery = Delivery { coordinator: self.clone(), table, key, state, request, spares, kept };
-        let (view, place) = (plan.view.clone(), plan.view.placement_of(plan.partition));
+        let (view, placement) = (plan.view.clone(), plan.view.placement_of(plan.partition));
         self.world.spawn.task(Box::pin(async move {
             let all: FuturesUnordered<_> = owners.iter().map(|owner| delivery.to_owner(owner)).collect();
             futures_util::future::join(delivery.to_disk(durable), all.collect::<()>()).await;
@@ -199,7 +200,7 @@ impl QuorumNode {
         let mut nodes = BTreeSet::<String>::new();
         let (mut counted, all) = (0, self.replica.rules().bugs.has(Bug::DuplicatesCounted));
         let enough = async {
-            while counted < w || !self.cluster.has_groups(place, w, |node| nodes.contains(node)) {
+            while counted < w || !self.cluster.has_groups(placement, w, |node| nodes.contains(node)) {
                 let Some(node) = news.recv().await else { return false };
                 counted += usize::from(nodes.insert(node) || all);
             }
@@ -328,14 +329,14 @@ fn decision(
 ) -> Decision<Reply> {
     let shown: Option<&Item> = state.shown().and_then(|version| version.value.as_ref());
     let applied = apply(mutation, &entry.schema, shown);
-    let told = applied.reply;
+    let reply = applied.reply;
     match applied.change {
-        Change::Put(item) => Decision::Put { context, value: Some(item), told },
-        Change::Delete => Decision::Put { context, value: None, told },
+        Change::Put(item) => Decision::Put { context, value: Some(item), told: reply },
+        Change::Delete => Decision::Put { context, value: None, told: reply },
         // Other replicas may have an item that is absent here.
-        Change::Keep if told.is_ok() && mutation.action == Action::Delete => {
-            Decision::Put { context, value: None, told }
+        Change::Keep if reply.is_ok() && mutation.action == Action::Delete => {
+            Decision::Put { context, value: None, told: reply }
         }
-        Change::Keep => Decision::Keep(told),
+        Change::Keep => Decision::Keep(reply),
     }
 }

@@ -132,8 +132,8 @@ impl QuorumNode {
         items: usize,
     ) -> Result<Vec<(States, bool)>, BackendError> {
         let view = self.cluster.view();
-        let place = view.placement_of(partition);
-        let (readers, spares) = self.cluster.readers(place);
+        let placement = view.placement_of(partition);
+        let (readers, spares) = self.cluster.readers(placement);
         let limits =
             Limits { forward: wanted.forward, rows: items.clamp(FEWEST, MOST), bytes: wanted.max_bytes };
         let mut spares = spares.into_iter();
@@ -151,7 +151,7 @@ impl QuorumNode {
                 }
             }
             if found.len() >= wanted.r
-                && self.cluster.has_groups(place, wanted.r, |node| responded.iter().any(|id| id == node))
+                && self.cluster.has_groups(placement, wanted.r, |node| responded.iter().any(|id| id == node))
             {
                 return Ok(found);
             }

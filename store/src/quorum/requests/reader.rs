@@ -150,9 +150,9 @@ impl Reading {
 
     fn take(&mut self, node: String, state: State) {
         self.answers.insert(node, state);
-        let place = self.view.placement_of_key(&self.key);
+        let placement = self.view.placement_of_key(&self.key);
         if self.answers.len() >= self.r
-            && self.local.cluster.has_groups(place, self.r, |node| self.answers.contains_key(node))
+            && self.local.cluster.has_groups(placement, self.r, |node| self.answers.contains_key(node))
             && let Some(answer) = self.answer.take()
         {
             // The client may be gone.

@@ -52,8 +52,8 @@ impl Overrides {
             ("globalSecondaryIndexOverride", true, &self.global),
         ];
         for (field, is_global, list) in lists {
-            for (place, index) in (1..).zip(list.iter().flatten()) {
-                index.check(is_global, &format!("{field}.{place}.member"), constraints);
+            for (position, index) in (1..).zip(list.iter().flatten()) {
+                index.check(is_global, &format!("{field}.{position}.member"), constraints);
             }
         }
     }
@@ -109,14 +109,14 @@ fn select<'a>(
     let keep = |asked: &'a IndexDefinition| {
         let wanted = asked.index(asked.global_keys(attributes)?)?;
         let alike = source.iter().enumerate().filter(|(_, index)| has_same_entries(index, &wanted));
-        let Some((place, _)) = alike.min_by_key(|(_, index)| index.name != wanted.name) else {
+        let Some((position, _)) = alike.min_by_key(|(_, index)| index.name != wanted.name) else {
             return Err(ApiError::validation(format!(
                 "Invalid Request: Index {} does not match a secondary index that existed in the source table and cannot \
                  be created during the restore operation",
                 wanted.name
             )));
         };
-        let mut index = source.remove(place);
+        let mut index = source.remove(position);
         let source_name = std::mem::replace(&mut index.name, wanted.name);
         Ok(Kept { source_name, index, asked: Some(asked) })
     };

@@ -46,7 +46,7 @@ pub(crate) struct Manifest {
 /// The fields that a manifest of format 1 lacks, encoded: no marks, nothing lost, and not final.
 pub(super) const FORMAT_1_TAIL: [u8; 3] = [0; 3];
 
-/// What tells a partition's log from another with the same places, such as one that went on from a copy of the data.
+/// What tells a partition's log from another with the same sequence numbers, such as one that went on from a copy of the data.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Mark {
     /// The partition had split, so the archive has all its changes.
@@ -64,7 +64,7 @@ pub(crate) enum Kind {
 /// Which records of the partitions' change logs are archived. It never divides a transaction.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Cut {
-    /// By partition, all up to this place.
+    /// By partition, all up to this sequence number.
     pub(crate) through: BTreeMap<u32, u64>,
     /// Later ones that complete a transaction.
     pub(crate) ahead: BTreeSet<(u32, u64)>,
