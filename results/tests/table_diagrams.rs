@@ -296,6 +296,13 @@ fn an_index_stands_beside_its_table() {
 }
 
 #[test]
+fn the_table_lane_begins_at_an_acknowledged_write() {
+    let timed_out = |value| with(put("g0/01", value), "type", "info");
+    let ops = [put("g0/01", 9), timed_out(2), timed_out(3), index("lsi", &[7])];
+    shows("register", "phantom-index-entry", &ops, &["9 under p1", "✗ 7 under p3"]);
+}
+
+#[test]
 fn like_reads_and_other_writes_are_folded() {
     let mut ops: Vec<_> = [1, 5, 13, 17, 21].map(|value| put("g0/01", value)).into();
     ops.extend(vec![with(index("gsi", &[1]), "consistency", "eventual"); 30]);

@@ -212,7 +212,8 @@ impl<'h> IndexFinding<'h> {
         let is_cited = |op: &Operation<'_>| self.cited.iter().any(|cited| cited.index == op.index);
         let begun = self.writes.partition_point(|write| Some(write.call) < self.read.ret);
         let (writes, later) = self.writes.split_at(begun);
-        let settled = writes.iter().rposition(|write| write.ret.is_some_and(|ret| ret < self.read.call));
+        let is_settled = |op: &&Operation<'_>| op.outcome() == Outcome::Ok && op.ret < Some(self.read.call);
+        let settled = writes.iter().rposition(is_settled);
         // If only one operation is cited, start one write earlier, to show the version that it replaced.
         let context = usize::from(self.cited.len() < 2);
         let first =
