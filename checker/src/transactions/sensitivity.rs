@@ -221,16 +221,12 @@ mod tests {
 
     #[test]
     fn a_later_read_detects_mutations_however_it_is_spelled() {
-        let requests = [
-            ("r", json!([["r", "x", null], ["r", "y", null]])),
-            ("r", json!([["r", "x"], ["r", "y"]])),
-            ("read", json!([["read", "x", null], ["read", "y", null]])),
-        ];
-        for (act, request) in requests {
+        for act in ["r", "read"] {
+            let first = json!([[act, "x"], ["append", "x", 1], ["append", "y", 2]]);
             let events = HistoryBuilder::new()
-                .invoke(0, "txn", json!([["append", "x", 1], ["append", "y", 2]]))
-                .ok(0, json!([["append", "x", 1], ["append", "y", 2]]))
-                .invoke(1, "txn", request.clone())
+                .invoke(0, "txn", first.clone())
+                .ok(0, first)
+                .invoke(1, "txn", json!([[act, "x", null], [act, "y", null]]))
                 .ok(1, json!([[act, "x", [1]], [act, "y", [2]]]))
                 .invoke(0, "txn", json!([["append", "x", 3]]))
                 .ok(0, json!([["append", "x", 3]]))
@@ -242,7 +238,7 @@ mod tests {
             assert_eq!(
                 (of("lost-write"), of("duplicate-element"), of("fractured-read")),
                 ((3, 2), (3, 2), (1, 1)),
-                "{request}"
+                "{act}"
             );
         }
     }
