@@ -403,7 +403,7 @@ fn objectives_are_read_as_written_or_refused_with_the_reason() {
         ("p99>1ms", "use `<` or `<=`"),
         ("p99<10", "not a duration"),
         ("p99<-1ms", "not a duration"),
-        ("availability>99.9", "not a share"),
+        ("availability>99.9", "not a fraction"),
         ("availability>100%", "cannot be above 100%"),
         ("throughput>NaN", "not requests per second"),
         ("faults.recovery<1s", "has no scope"),

@@ -25,7 +25,7 @@ pub(super) fn convergence(stats: &Stats<'_>) -> Block {
     let mut figures = Vec::new();
     if let Some(judged) = stats.number("keys_judged") {
         let agreed = judged.saturating_sub(diverged + undecided);
-        let rest = [(diverged, "diverged"), (undecided, "undecided")];
+        let rest = [(diverged, "diverged"), (undecided, "unknown")];
         let unread = stats.number("keys_unread").unwrap_or(0);
         let rest = rest.into_iter().chain([(unread, "no final read")]);
         let rest: Vec<String> =
