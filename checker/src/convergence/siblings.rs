@@ -74,7 +74,7 @@ impl Siblings {
         Self { settle, ..self }
     }
 
-    /// The same check, which if `is_cart` also reports `lost-element` for carts without versions. `set-full` covers sets.
+    /// Sets whether the check also reports `lost-element` for carts without versions. `set-full` covers sets.
     pub(crate) fn of_carts(self, is_cart: bool) -> Self {
         Self { is_cart, ..self }
     }

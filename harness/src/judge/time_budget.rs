@@ -47,7 +47,7 @@ impl Pace {
         Self { allowed: limit.unwrap_or(self.allowed), ..self }
     }
 
-    /// The time limit.
+    /// The time limit: that of `--check-time` if given, and otherwise the default, which is longer for a run with many cases.
     pub(crate) fn allowed(&self) -> Duration {
         self.allowed
     }

@@ -276,9 +276,9 @@ impl Estimate {
         }
     }
 
-    /// The outcome if even B's best run is clearly worse than A's worst: `Regression` for availability, and otherwise
-    /// `Inconclusive`. `None` if it is not. `compared` is the number of figures that have an interval. The interval alone can be
-    /// too wide to show such a change: after bursts of failures, for two runs that differ, and in a large suite.
+    /// The outcome if even B's best run is clearly worse than A's worst. It is `Regression` for an availability whose gap stays
+    /// clear when all `compared` figures are tested at once, and otherwise `Inconclusive` if there are enough runs. The interval
+    /// alone can be too wide to show such a change: after bursts of failures, for two runs that differ, and in a large suite.
     fn steady_outcome(&self, difference: &Difference, compared: usize, options: &Options) -> Option<Outcome> {
         let metric = self.figure.metric;
         let by_badness =

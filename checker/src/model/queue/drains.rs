@@ -38,7 +38,7 @@ use crate::specification::register::Symbol;
 /// elements. It is the symbol of null, which is never an element.
 const EMPTY: Symbol = 0;
 
-/// The model of a FIFO queue whose operations include `drain`, which the model `queue` is checked with.
+/// The model `queue`: a FIFO queue whose operations include `drain`.
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct DrainedQueue;
 

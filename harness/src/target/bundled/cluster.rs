@@ -201,7 +201,7 @@ impl LocalCluster {
         tokio::time::timeout(Duration::from_secs(10), split).await.is_ok_and(|done| done.is_some())
     }
 
-    /// Kills a node and erases its data.
+    /// Kills a node and erases its data, as a step of a membership change.
     pub(crate) async fn erase(&self, node: &str) -> anyhow::Result<()> {
         self.processes.kill(node).await?;
         let directory = self.layout.lock().directory(node);

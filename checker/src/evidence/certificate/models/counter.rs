@@ -63,7 +63,7 @@ pub(in super::super) fn read<'h>(
     }
 }
 
-/// With at most this many looks, each pair is first tested for sums that differ by more or less than the increments allow.
+/// With at most this many looks, each pair is first tested for a difference that the increments cannot produce.
 const FEW_LOOKS: usize = 4;
 
 /// How many subsets of the open increments the first, incomplete search follows for each look and moment.

@@ -74,9 +74,9 @@ impl Agents {
         }
     }
 
-    /// Checks through its agent that the node's process runs and listens: on `listen-port` if set, or else, if it has no endpoint
-    /// of its own, on the ports that it needs of those it had before the first fault. The error is `Unknown` if the agent cannot
-    /// list the sockets.
+    /// Checks through its agent that the node's process runs and listens on `listen-port`. For a node without that or an endpoint
+    /// of its own, it checks the needed ports from before the first fault. The error is `Unknown` if the agent cannot list the
+    /// sockets.
     pub(in crate::target::cluster) async fn check_health(&self, name: &str) -> Result<(), Unhealthy> {
         let node = &self.nodes[name];
         let sockets = node.remote.sockets().await;
