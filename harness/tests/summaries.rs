@@ -87,6 +87,33 @@ fn check_shows_a_bare_history_in_the_same_way() {
     insta::assert_snapshot!("check", stdout(&output.unwrap()));
 }
 
+#[test]
+fn replicas_with_equal_values_are_shown_to_differ_in_their_versions() {
+    let operations = [
+        ("write", "n2", 1, "n2/1:1"),
+        ("write", "n1", 2, "n1/1:1"),
+        ("replica-read", "n1", 2, "n1/1:1|n2/1:1"),
+        ("replica-read", "n2", 2, "n1/1:1"),
+    ];
+    let mut lines = Vec::new();
+    for ((f, node, value, version), start) in operations.into_iter().zip((0..).step_by(2)) {
+        let argument = (f == "write").then_some(value);
+        let invocation =
+            json!({"time": start, "process": 0, "type": "invoke", "f": f, "node": node, "value": argument});
+        let completion = json!({
+            "time": start + 1, "process": 0, "type": "ok", "f": f, "node": node, "value": value, "version": version,
+        });
+        lines.push(format!("{invocation}\n{completion}\n"));
+    }
+    let directory = tempfile::tempdir().unwrap();
+    let history = directory.path().join("history.jsonl");
+    std::fs::write(&history, lines.concat()).unwrap();
+
+    let output = growler(&["check", history.to_str().unwrap(), "--promise", "eventual"]).output().unwrap();
+    let printed = stdout(&output);
+    assert!(printed.contains("diverged") && printed.contains("n2/1:1"), "{printed}");
+}
+
 /// A finished suite in `directory`, with a row for each of these recorded runs.
 fn suite_of(directory: &Path, rows: &[(&str, &str)]) -> (SuiteFile, SuiteRuns) {
     let runs = directory.join("runs");

@@ -135,13 +135,16 @@ fn last_lines(contents: &Contents<'_>, crash: &Crash) -> Vec<Vec<String>> {
 }
 
 /// Whether a finding's explanation would only repeat its operations. No specific cause may have been diagnosed, and it
-/// must be a divergence of replicas, or a register's violation of linearizability with a minimal, confirmed
-/// counterexample and no limit that ended the search for its cause.
+/// must be a divergence of values (the rows show no versions), or a register's violation of linearizability with a minimal,
+/// confirmed counterexample and no limit that ended the search for its cause.
 fn is_plain_register_finding(finding: &Finding) -> bool {
     let has_caveat = !finding.anomaly.irreducible
         || finding.undiagnosed
         || finding.verification != Verification::Confirmed;
     let is_plain_linearizability = matches!(finding.facts, Facts::Register(_)) && !has_caveat;
-    let is_divergence = matches!(finding.facts, Facts::Eventual(EventualFacts::Diverged { .. }));
-    (is_plain_linearizability || is_divergence) && matches!(finding.diagnosis, Facts::Unstated)
+    let has_diverged_values = matches!(
+        &finding.facts,
+        Facts::Eventual(EventualFacts::Diverged { first, second, .. }) if first.value != second.value
+    );
+    (is_plain_linearizability || has_diverged_values) && matches!(finding.diagnosis, Facts::Unstated)
 }
