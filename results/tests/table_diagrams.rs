@@ -299,7 +299,7 @@ fn an_index_stands_beside_its_table() {
 fn the_table_lane_begins_at_an_acknowledged_write() {
     let timed_out = |value| with(put("g0/01", value), "type", "info");
     let ops = [put("g0/01", 9), timed_out(2), timed_out(3), index("lsi", &[7])];
-    shows("register", "phantom-index-entry", &ops, &["9 under p1", "✗ 7 under p3"]);
+    shows("register", "phantom-index-entry", &ops, &["9, no index key", "✗ 7 under p3"]);
 }
 
 #[test]
