@@ -290,7 +290,7 @@ fn advice(run: &Changes) -> Vec<String> {
     }
     if !run.undecided.is_empty() {
         notes.push(
-            "if a case stays undecided, raise the caps or --timeout, or list it under `skip` in the baseline"
+            "if the server is up and a case stays undecided, raise the caps or --timeout, or list it under `skip`"
                 .to_owned(),
         );
     }
