@@ -56,10 +56,18 @@ struct Record {
     misses_in_a_row: usize,
 }
 
+impl Record {
+    /// Whether a crash has struck there, or a scenario without a long lag is expected to provoke the call.
+    fn is_covered(&self) -> bool {
+        self.strikes > 0 || self.activities.iter().any(|activity| *activity < Activity::LongCatchUp)
+    }
+}
+
 #[derive(Debug, Default)]
 pub(super) struct CrashSites {
     records: BTreeMap<Site, Record>,
     /// The sites that a node used after a long lag, from the first new one on, in order. With each, whether it was new then.
+    /// A site that was seen before is still new if crashes have only waited for it in vain.
     long_catch_up: Vec<(Site, bool)>,
 }
 
@@ -67,7 +75,8 @@ impl CrashSites {
     /// Returns whether this is the site's first use under load.
     pub(super) fn note_use(&mut self, site: &Site, activity: Activity, at: Duration) -> bool {
         let record = self.records.entry(site.clone()).or_default();
-        let is_new = !record.under_load;
+        let is_first_use = !record.under_load;
+        let is_new = !record.is_covered();
         record.last_use = at;
         record.under_load |= activity != Activity::FirstStart;
         record.before_load |= activity == Activity::FirstStart;
@@ -82,7 +91,7 @@ impl CrashSites {
         {
             self.long_catch_up.push((site.clone(), is_new));
         }
-        is_new && record.under_load
+        is_first_use && record.under_load
     }
 
     /// Counts a crash that was injected now. Its scenario has repeated the activity `provocation`, if any.
@@ -128,10 +137,7 @@ impl CrashSites {
     /// The sites that a crash must not take in passing: they have had one, or will get one in their turn. That leaves those that
     /// are new, or too rare to wait for.
     pub(super) fn spared(&self) -> Vec<&Site> {
-        let is_spared = |record: &Record| {
-            record.strikes > 0 || record.activities.iter().any(|activity| *activity < Activity::LongCatchUp)
-        };
-        self.records.iter().filter(|(_, record)| is_spared(record)).map(|(site, _)| site).collect()
+        self.records.iter().filter(|(_, record)| record.is_covered()).map(|(site, _)| site).collect()
     }
 
     /// Where to interrupt the catch-up after a long lag, in order. Empty if it used no new site.
@@ -168,5 +174,28 @@ impl CrashSites {
             });
         }
         tallies
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Etcd sends a snapshot after a short lag too, if its leader has just restarted.
+    #[test]
+    fn a_site_that_was_seen_before_the_long_lag_needs_it_only_if_nothing_else_reaches_it() {
+        let site = Site::new(DiskCall::Rename, "snapshot");
+        let second = Duration::from_secs(1);
+        for (has_struck, needs_lag) in [(None, false), (Some(true), false), (Some(false), true)] {
+            let mut sites = CrashSites::default();
+            sites.note_use(&site, Activity::Election, second);
+            if let Some(has_struck) = has_struck {
+                let crash = CrashAim { site: site.clone(), has_struck, wait: Some(second) };
+                sites.note_crash(&crash, Some(Activity::Election), 10 * second);
+            }
+
+            assert!(!sites.note_use(&site, Activity::LongCatchUp, 60 * second));
+            assert_eq!(sites.steps_of_long_catch_up() == [&site], needs_lag, "{has_struck:?}");
+        }
     }
 }
