@@ -107,7 +107,8 @@ def released(revision: str) -> dict[str, Api]:
             subprocess.run(["tar", "-xf", "-", "-C", source], input=archive, check=True)
             # A version of its own keeps cargo from mistaking these crates for the working tree's.
             manifest = Path(source, "Cargo.toml")
-            manifest.write_text(re.sub(r"(?m)^version = .*", f'version = "0.0.0-g{commit}"', manifest.read_text()))
+            unpinned = re.sub(r'(path = "[^"]*"), version = "=[^"]*"', r"\1", manifest.read_text())
+            manifest.write_text(re.sub(r"(?m)^version = .*", f'version = "0.0.0-g{commit}"', unpinned))
             cache.write_text(json.dumps(describe(Path(source))))
     api: dict[str, Api] = json.loads(cache.read_text())
     return {crate: promised(api[crate]) for crate in CRATES}
