@@ -158,9 +158,22 @@ def is_listed(path: str, names: list[str], public: set[str]) -> bool:
     return short in public and all(f"{short}::{name}" in public for name in names if name.isidentifier())
 
 
+def without_internal_impls(items: list[str]) -> list[str]:
+    """Drop the implementations of internal traits. The listing puts their methods after the line `impl`."""
+    kept = []
+    implementor = None
+    for item in items:
+        if re.match(r"impl growler\w*::internal::\S+ for ", item):
+            implementor = subject(item)
+        elif not (implementor and item.startswith(f"pub fn {implementor}::")):
+            implementor = None
+            kept.append(item)
+    return kept
+
+
 def promised(api: Api) -> Api:
     """An API without what only its `internal` module exports."""
-    items = [item for item in api["items"] if not is_internal(subject(item))]
+    items = [item for item in without_internal_impls(api["items"]) if not is_internal(subject(item))]
     paths = {unqualified(subject(item)) for item in items}
     internal = {owner(path) for path in map(subject, api["items"]) if is_internal(path)}
     return Api(
