@@ -7,6 +7,7 @@ use growler_checker::dynamodb::deadline;
 use growler_checker::dynamodb::item::index_key;
 use growler_checker::history::{INDEX_READ, Operation, Outcome};
 use growler_checker::internal::IndexSort;
+use growler_checker::internal::details::precedes;
 use growler_checker::internal::facts::dynamodb::index::{IndexFacts, IndexRule};
 use serde::Serialize;
 use serde_json::Value;
@@ -212,8 +213,7 @@ impl<'h> IndexFinding<'h> {
         let is_cited = |op: &Operation<'_>| self.cited.iter().any(|cited| cited.index == op.index);
         let begun = self.writes.partition_point(|write| Some(write.call) < self.read.ret);
         let (writes, later) = self.writes.split_at(begun);
-        let is_settled = |op: &&Operation<'_>| op.outcome() == Outcome::Ok && op.ret < Some(self.read.call);
-        let settled = writes.iter().rposition(is_settled);
+        let settled = writes.iter().rposition(|write| precedes(write, self.read));
         // If only one operation is cited, start one write earlier, to show the version that it replaced.
         let context = usize::from(self.cited.len() < 2);
         let first =
