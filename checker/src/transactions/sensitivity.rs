@@ -221,11 +221,15 @@ mod tests {
 
     #[test]
     fn a_later_read_detects_mutations_however_it_is_spelled() {
-        for act in ["r", "read"] {
-            let first = json!([[act, "x"], ["append", "x", 1], ["append", "y", 2]]);
+        let cases = [
+            ("r", json!([["append", "x", 1], ["append", "y", 2]])),
+            ("r", json!([["r", "x"], ["append", "x", 1], ["append", "y", 2]])),
+            ("read", json!([["read", "x"], ["append", "x", 1], ["append", "y", 2]])),
+        ];
+        for (act, first) in cases {
             let events = HistoryBuilder::new()
                 .invoke(0, "txn", first.clone())
-                .ok(0, first)
+                .ok(0, first.clone())
                 .invoke(1, "txn", json!([[act, "x", null], [act, "y", null]]))
                 .ok(1, json!([[act, "x", [1]], [act, "y", [2]]]))
                 .invoke(0, "txn", json!([["append", "x", 3]]))
@@ -238,7 +242,7 @@ mod tests {
             assert_eq!(
                 (of("lost-write"), of("duplicate-element"), of("fractured-read")),
                 ((3, 2), (3, 2), (1, 1)),
-                "{act}"
+                "{first}"
             );
         }
     }
