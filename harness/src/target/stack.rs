@@ -17,6 +17,7 @@ pub(crate) mod removal;
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 use std::path::Path;
+use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use anyhow::{Context, anyhow, bail};
@@ -38,6 +39,8 @@ pub(super) struct Stack {
     /// The address of each service that has one.
     addresses: BTreeMap<String, Ipv4Addr>,
     helper: Option<Helper>,
+    /// The full IDs of the copy's containers, including the helper. Set once they are created.
+    container_ids: OnceLock<Vec<String>>,
     is_removed: AtomicBool,
 }
 
@@ -61,6 +64,7 @@ impl Stack {
             project,
             addresses: BTreeMap::new(),
             helper: None,
+            container_ids: OnceLock::new(),
             is_removed: AtomicBool::new(false),
         };
         stack.helper = Some(Helper::start(&stack.name, file.is_run_by_growler).await?);
@@ -70,6 +74,10 @@ impl Stack {
 
     pub(super) fn address(&self, service: &str) -> Option<Ipv4Addr> {
         self.addresses.get(service).copied()
+    }
+
+    pub(super) fn container_ids(&self) -> Option<&[String]> {
+        self.container_ids.get().map(Vec::as_slice)
     }
 
     /// A copy of `file` whose endpoint templates are filled in, with each service name replaced by its address in the copy. Fails
@@ -131,6 +139,8 @@ impl Stack {
         if let Err(e) = self.compose(&project).args(["create"]).run().await {
             return Err(naming_missing_image(e, &project).await);
         }
+        let ids = list_containers(&self.name).await?;
+        self.container_ids.get_or_init(|| ids);
 
         let spares = file.compose.as_ref().map_or(&[][..], |compose| &compose.spares);
         let founders = services(&project).map(|(name, _)| name).filter(|name| !spares.contains(name));
@@ -172,6 +182,11 @@ impl Drop for Stack {
             tracing::warn!("{e:#}");
         }
     }
+}
+
+/// The full IDs of the containers of the copy named `project`, including those that do not run.
+async fn list_containers(project: &str) -> anyhow::Result<Vec<String>> {
+    docker("ps --all --quiet --no-trunc").args([format!("--filter=label={LABEL}={project}")]).words().await
 }
 
 /// Adds to `error` the first of the project's images that is not on this machine, if any. Docker's message about a failed pull

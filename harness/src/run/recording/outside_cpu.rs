@@ -1,6 +1,7 @@
 //! Samples the CPU that processes outside the run take, to tell a busy machine from a slow system
 //! (`docs/guides/performance.md#busy-machines`).
 
+mod containers;
 mod cpu_times;
 mod processes;
 mod quota;
@@ -14,7 +15,7 @@ use std::time::Duration;
 use growler_results::test_file::{BusyPeriod, OutsideCpu};
 
 use self::cpu_times::CpuTimes;
-use self::servers::{Ports, Search};
+use self::servers::{Location, Search};
 use crate::clock::{RunClock, nanoseconds};
 use crate::target::System;
 
@@ -34,10 +35,10 @@ pub(crate) struct CpuSampler {
 impl CpuSampler {
     /// Starts sampling on a thread of its own. `None` if a node is on another machine, or no thread can start.
     pub(crate) fn start(system: &System, clock: RunClock) -> Option<Self> {
-        let ports = Ports::of(system)?;
+        let location = Location::of(system)?;
         let (stop, stopped) = channel();
         let sampler = thread::Builder::new().name("cpu-sampler".to_owned());
-        Some(Self { stop, thread: sampler.spawn(move || sample(&ports, clock, &stopped)).ok()? })
+        Some(Self { stop, thread: sampler.spawn(move || sample(&location, clock, &stopped)).ok()? })
     }
 
     /// Stops sampling, and returns the measurements. `None` if nothing could be measured.
@@ -48,7 +49,7 @@ impl CpuSampler {
     }
 }
 
-fn sample(ports: &Ports, clock: RunClock, stopped: &Receiver<()>) -> OutsideCpu {
+fn sample(location: &Location, clock: RunClock, stopped: &Receiver<()>) -> OutsideCpu {
     let root = Path::new("/");
     let read = || Some((CpuTimes::read(root)?, clock.now_ns()));
     let mut measured = OutsideCpu::default();
@@ -63,7 +64,7 @@ fn sample(ports: &Ports, clock: RunClock, stopped: &Receiver<()>) -> OutsideCpu 
         // Searching for the servers' processes costs CPU, so do it only if the known ones leave much of the load unexplained.
         if now.competition_since(&before, search.known()).is_none() {
             record(&mut measured, [from_ns, to_ns], None);
-        } else if let Some(servers) = search.servers(ports, root, &now.processes, clock.elapsed()) {
+        } else if let Some(servers) = search.servers(location, root, &now.processes, clock.elapsed()) {
             record(&mut measured, [from_ns, to_ns], now.competition_since(&before, servers));
         }
         (before, from_ns) = (now, to_ns);

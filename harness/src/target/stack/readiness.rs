@@ -12,7 +12,7 @@ use itertools::Itertools;
 use nix::sys::signal::Signal;
 use serde_json::Value;
 
-use super::LABEL;
+use super::list_containers;
 use crate::docker::{docker, message};
 use crate::spec::{ClusterFile, Condition};
 use crate::terminal::say;
@@ -83,7 +83,7 @@ impl Container {
 }
 
 async fn inspect(project: &str) -> anyhow::Result<Vec<Container>> {
-    let ids = docker("ps --all --quiet").args([format!("--filter=label={LABEL}={project}")]).words().await?;
+    let ids = list_containers(project).await?;
     let Value::Array(all) = docker("container inspect").args(ids).json().await? else {
         return Ok(Vec::new());
     };

@@ -36,6 +36,10 @@ impl Processes {
         self.all.contains_key(&id)
     }
 
+    pub(super) fn parent(&self, id: u32) -> Option<u32> {
+        self.all.get(&id).map(|process| process.parent)
+    }
+
     /// These processes and their descendants.
     pub(super) fn tree(&self, roots: impl IntoIterator<Item = u32>) -> BTreeSet<u32> {
         let mut tree: BTreeSet<u32> = roots.into_iter().collect();

@@ -2,7 +2,7 @@
 //! node's own load would excuse its slowness.
 //!
 //! They are the processes that listen on the nodes' ports, their descendants, and in turn those that these connect to,
-//! such as peers and the server behind a proxy.
+//! such as peers and the server behind a proxy. Those of a Compose stack are found by their [`containers`] instead.
 //!
 //! A part of the server that is reached otherwise, as through a Unix socket, counts as outside. Nothing is excused while a node
 //! that growler did not start is down, or if the server connects to another machine or is the program that started growler.
@@ -15,8 +15,9 @@ use std::time::Duration;
 
 use growler_checker::internal::CollectTree;
 
+use super::containers;
 use super::processes::Processes;
-use crate::target::System;
+use crate::target::{OwnCluster, System};
 
 /// Name prefixes of programs that forward connections into containers, where the search cannot follow them.
 const FORWARDERS: [&str; 9] =
@@ -39,17 +40,20 @@ impl Search {
         &self.found
     }
 
-    /// The IDs of the servers' processes, or `None` if they cannot all be identified. It calls [`Ports::servers`] only if the
+    /// The IDs of the servers' processes, or `None` if they cannot all be identified. It searches only if the
     /// cached result is out of date at `now`, the time since the run began.
     pub(super) fn servers(
         &mut self,
-        ports: &Ports,
+        location: &Location,
         root: &Path,
         processes: &Processes,
         now: Duration,
     ) -> Option<&BTreeSet<u32>> {
-        if !self.is_current(ports, processes, now) {
-            let found = ports.servers(root, processes);
+        if !self.is_current(location, processes, now) {
+            let found = match location {
+                Location::Ports(ports) => ports.servers(root, processes),
+                Location::Containers(ids) => containers::processes_of(ids, root, processes),
+            };
             self.at = Some(now);
             self.has_failed = found.is_none();
             self.found = found.unwrap_or_else(|| std::mem::take(&mut self.found));
@@ -58,9 +62,27 @@ impl Search {
     }
 
     /// Whether the cached result is still valid. It never is for nodes that growler starts, since faults restart those.
-    fn is_current(&self, ports: &Ports, processes: &Processes, now: Duration) -> bool {
+    fn is_current(&self, location: &Location, processes: &Processes, now: Duration) -> bool {
+        let is_foreign = matches!(location, Location::Ports(ports) if ports.is_foreign);
         let is_recent = self.at.is_some_and(|at| now < at + SEARCH_LASTS);
-        ports.is_foreign && is_recent && self.found.iter().all(|id| processes.has(*id))
+        is_foreign && is_recent && self.found.iter().all(|id| processes.has(*id))
+    }
+}
+
+/// Where to look for the servers' processes.
+pub(super) enum Location {
+    Ports(Ports),
+    /// The full IDs of a Compose stack's containers.
+    Containers(Vec<String>),
+}
+
+impl Location {
+    /// `None` if a node may be on another machine.
+    pub(super) fn of(system: &System) -> Option<Self> {
+        match system.own_cluster().and_then(OwnCluster::container_ids) {
+            Some(ids) => Some(Self::Containers(ids.to_vec())),
+            None => Ports::of(system).map(Self::Ports),
+        }
     }
 }
 
@@ -74,10 +96,8 @@ pub(super) struct Ports {
 impl Ports {
     /// Collects the ports of the system's endpoints. `None` if a node that does not descend from growler has no loopback
     /// endpoint.
-    pub(super) fn of(system: &System) -> Option<Self> {
-        // Containers do not descend from growler either.
-        let is_foreign =
-            system.is_foreign() || system.own_cluster().is_some_and(|cluster| cluster.file().has_agents());
+    fn of(system: &System) -> Option<Self> {
+        let is_foreign = system.is_foreign();
         let mut numbers = BTreeSet::new();
         // The bundled nodes are children. Other nodes that growler starts may have addresses in namespaces.
         for endpoint in system.endpoints().iter().filter(|_| !matches!(system, System::Bundled(_))) {
@@ -92,7 +112,7 @@ impl Ports {
 
     /// The IDs of the servers' processes that do not descend from growler, found through `proc` under `root`. `None` if some
     /// of the nodes' work may be done by processes that cannot be identified.
-    pub(super) fn servers(&self, root: &Path, processes: &Processes) -> Option<BTreeSet<u32>> {
+    fn servers(&self, root: &Path, processes: &Processes) -> Option<BTreeSet<u32>> {
         let mut servers = BTreeSet::new();
         if self.numbers.is_empty() {
             return Some(servers);
