@@ -87,13 +87,13 @@ impl Probes {
         }
     }
 
-    /// Keeps probing the health of the serving nodes that are not local processes, and records their stalls. Somebody else may
+    /// Keeps probing the health of the serving nodes that growler does not own, and records their stalls. Somebody else may
     /// stop such a node without the load noticing. It never returns.
     async fn watch_health(&self) {
         if let Some(health) = &self.health {
             let members = self.roster.serving();
             let nodes = (0..self.nodes.len()).filter(|&node| {
-                members.contains(&self.nodes[node]) && health.covers(node) && !health.is_local(node)
+                members.contains(&self.nodes[node]) && health.covers(node) && !health.is_owned(node)
             });
             join_all(nodes.map(|node| self.keep_probing(health, node))).await;
         }

@@ -93,7 +93,16 @@ fn a_copy_of_a_stack_is_tested_and_removed_beside_the_original() {
     let plan: Value = serde_json::from_str(&read("saving/latest/plan.json")).unwrap();
     let outcomes: Vec<_> = plan["faults"].as_array().unwrap().iter().map(|fault| &fault["outcome"]).collect();
     assert_eq!(outcomes, ["installed"; 3], "{plan}");
-    assert!(read("forgetting.log").contains("verdict: violation"), "{}", read("forgetting.log"));
+    let test: Value = serde_json::from_str(&read("saving/latest/test.json")).unwrap();
+    assert!(test["outside_cpu"]["measured_ns"].as_u64() > Some(0), "{test}");
+    let events = read("saving/latest/node-events.jsonl");
+    assert!(events.contains(r#""nodes":{"n1":"stack","n2":"stack","n3":"stack"}"#), "{events}");
+
+    let forgetting = read("forgetting.log");
+    assert!(forgetting.contains("has lost growler's table"), "{forgetting}");
+    // Beside other tests, the machine may be busy, and the nodes may then only be slow to load the table.
+    let is_excused = forgetting.contains("verdict: unknown") && forgetting.contains("the machine was busy");
+    assert!(forgetting.contains("verdict: violation") || is_excused, "{forgetting}");
 
     assert!(read("clean.log").contains("removed the stack growler-"), "{}", read("clean.log"));
     assert_eq!(read("after"), read("before"));

@@ -54,10 +54,23 @@ impl Period {
 pub enum Controller {
     /// Growler alone: the node is its child process.
     Local,
+    /// Growler alone, through an agent: the node is a container in its copy of a Compose stack.
+    Stack,
     Agent,
     Commands,
     /// Somebody else: growler can neither start nor stop the node.
     External,
+}
+
+impl Controller {
+    /// Whether growler created the node for this run, so that nobody else stops or loads it.
+    pub(super) fn is_owner(self) -> bool {
+        matches!(self, Self::Local | Self::Stack)
+    }
+
+    pub(super) fn has_agent(self) -> bool {
+        matches!(self, Self::Stack | Self::Agent)
+    }
 }
 
 /// One observation about a run's nodes, faults or probes. In a variant whose `node` is optional, `None` means all nodes, unless

@@ -77,7 +77,7 @@ pub fn judge_nodes(events: &[NodeEvent]) -> NodeVerdict {
 
     let is_corrupted = log.interventions().any(|one| one.action == Action::Corruption);
     verdict.must_serve_final_reads =
-        log.is_local(None) && excuses.is_empty() && downtimes.is_empty() && !is_corrupted;
+        log.is_owned(None) && excuses.is_empty() && downtimes.is_empty() && !is_corrupted;
     verdict.service.busy = log.busy.describe();
     for event in events {
         match event {
@@ -109,10 +109,10 @@ impl<'a> Log<'a> {
     }
 
     /// Whether only growler can stop this node. With `None`, whether that is true of every node.
-    fn is_local(&self, node: Option<&str>) -> bool {
+    fn is_owned(&self, node: Option<&str>) -> bool {
         match node {
-            Some(node) => self.controller(node) == Controller::Local,
-            None => self.setting.nodes.values().all(|controller| *controller == Controller::Local),
+            Some(node) => self.controller(node).is_owner(),
+            None => self.setting.nodes.values().all(|controller| controller.is_owner()),
         }
     }
 
@@ -317,7 +317,7 @@ fn judge_heals(log: &Log<'_>, verdict: &mut NodeVerdict) {
 
 /// A note that a node could have crashed unnoticed. `None` if growler started every node, and so sees each exit.
 fn unwatched(setting: &Setting) -> Option<Note> {
-    let text = if setting.nodes.values().any(|controller| *controller == Controller::Agent) {
+    let text = if setting.nodes.values().any(|controller| controller.has_agent()) {
         "`alarms` count, but the death of a node only after growler has started or restarted it"
     } else {
         RunEnd::UNWATCHED

@@ -173,8 +173,8 @@ impl HealthChecks {
         if shows_work { ProbeRequest::Health } else { ProbeRequest::Liveness }
     }
 
-    pub(super) fn is_local(&self, node: usize) -> bool {
-        self.probes.is_local(&self.nodes[node])
+    pub(super) fn is_owned(&self, node: usize) -> bool {
+        self.probes.is_owned(&self.nodes[node])
     }
 
     pub(super) async fn until_healthy(&self, node: usize, report: impl Fn(Progress)) {

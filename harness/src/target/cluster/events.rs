@@ -25,6 +25,7 @@ impl OwnCluster {
         for (name, node) in &self.nodes.file.nodes {
             let controller = match node.lifecycle {
                 Lifecycle::Process(_) => Controller::Local,
+                Lifecycle::Agent(_) if self.nodes.file.owns(name) => Controller::Stack,
                 Lifecycle::Agent(_) => Controller::Agent,
                 Lifecycle::Commands(_) => Controller::Commands,
                 Lifecycle::Attached => Controller::External,

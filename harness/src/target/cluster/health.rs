@@ -80,8 +80,8 @@ impl HealthProbes {
         self.0.file.nodes[node].live_ready().is_some()
     }
 
-    pub(crate) fn is_local(&self, node: &str) -> bool {
-        matches!(self.0.file.nodes[node].lifecycle, Lifecycle::Process(_))
+    pub(crate) fn is_owned(&self, node: &str) -> bool {
+        self.0.file.owns(node)
     }
 
     /// Runs all health checks of a node once, `ready` last, and returns the first failure with secrets redacted.

@@ -163,9 +163,7 @@ fn failure(event: &NodeEvent, name: &str, interventions: &[&Intervention], log: 
             judgement: judge_server_end(*at, program, cause, interventions),
         }),
         // An agent reports the exit itself, with its circumstances.
-        NodeEvent::FoundDown { node, at, reason }
-            if node == name && log.controller(node) != Controller::Agent =>
-        {
+        NodeEvent::FoundDown { node, at, reason } if node == name && !log.controller(node).has_agent() => {
             let down = Some(Period { from: *at, until: None });
             Some(Failure { at: *at, down, judgement: Judgement::Crash(Cause::Reported(reason.clone())) })
         }
@@ -205,7 +203,7 @@ fn judge_exit(exit: &Exit, interventions: &[&Intervention], log: &Log<'_>) -> Ju
     if during.iter().any(|intervention| expects(intervention, exit)) {
         return Judgement::Expected;
     }
-    if !log.is_local(Some(&exit.node)) {
+    if log.controller(&exit.node) != Controller::Local {
         return judge_remote_exit(exit, &during, &later, log);
     }
 

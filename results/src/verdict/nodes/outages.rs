@@ -9,7 +9,7 @@
 //!   descriptors. That is `environment`.
 //! - A fault had reached it since it last served, and before it crashed or stalled. That is `not-recovered`.
 //! - It was down after a crash. That is only `node-crashed`.
-//! - It is growler's own: one of the bundled store, or one with `run`. That is `not-recovered`.
+//! - It is growler's own: one of the bundled store, one with `run`, or one of a Compose stack. That is `not-recovered`.
 //! - Otherwise somebody else may have stopped or overloaded it. That is `environment`.
 //!
 //! In detail:
@@ -144,8 +144,8 @@ fn cause<'e>(
     downtimes: &[Downtime<'_>],
     log: &Log<'_>,
 ) -> Cause<'e> {
-    let is_local = log.is_local(outage.node);
-    let is_limited_by_others = !is_local && outage.is_throttled();
+    let is_owned = log.is_owned(outage.node);
+    let is_limited_by_others = !is_owned && outage.is_throttled();
     let crash = downtimes.iter().filter(|one| outage.is_during(one)).map(|one| one.period.from).min();
     let first_missed = outage.past.first_missed.unwrap_or(outage.round.began);
     let failed_by = crash.into_iter().chain(outage.stalled_by()).fold(first_missed, Time::min);
@@ -158,7 +158,7 @@ fn cause<'e>(
         Cause::Fault
     } else if crash.is_some() {
         Cause::Crash
-    } else if is_local {
+    } else if is_owned {
         Cause::Itself
     } else {
         Cause::Outside

@@ -2,7 +2,7 @@
 
 mod story;
 
-use Controller::{Agent, Commands, External, Local};
+use Controller::{Agent, Commands, External, Local, Stack};
 use growler_checker::anomaly::{DIVERGED, LOST_WRITE, STALE_READ, UNAVAILABLE, admits};
 use growler_checker::finding::Finding;
 use growler_checker::internal::facts::eventual::EventualFacts;
@@ -15,7 +15,7 @@ use super::*;
 use crate::verdict::node_events::{EndCause, ExitKind, ProcessEnd, Reach};
 use crate::verdict::{Results, Verdict, run_finding, run_report};
 
-const CONTROLLERS: [Controller; 4] = [Local, Agent, Commands, External];
+const CONTROLLERS: [Controller; 5] = [Local, Stack, Agent, Commands, External];
 const LATE: &str = "not-recovered";
 const CRASH: &str = "node-crashed";
 const BOTH: &str = "node-crashed not-recovered";
@@ -28,19 +28,19 @@ fn table() -> Vec<(Story, &'static str)> {
     let cluster = Some(Reach::Cluster);
     #[rustfmt::skip]
     let rows = [
-        //                        local  agent    commands external
-        (Hangs,     &no_fault,   [LATE,  OUTSIDE, OUTSIDE, OUTSIDE]),
-        (Hangs,     &own_link,   [LATE,  LATE,    LATE,    LATE]),
-        (Hangs,     &cluster,    [LATE,  LATE,    LATE,    LATE]),
-        (Rejects,   &no_fault,   [LATE,  OUTSIDE, OUTSIDE, OUTSIDE]),
-        (Rejects,   &own_link,   [LATE,  LATE,    LATE,    LATE]),
-        (Rejects,   &cluster,    [LATE,  LATE,    LATE,    LATE]),
-        (Throttles, &no_fault,   [LATE,  OUTSIDE, OUTSIDE, OUTSIDE]),
-        (Throttles, &own_link,   [LATE,  OUTSIDE, OUTSIDE, OUTSIDE]),
-        (Throttles, &cluster,    [LATE,  OUTSIDE, OUTSIDE, OUTSIDE]),
-        (Exits,     &no_fault,   [CRASH, CRASH,   OUTSIDE, OUTSIDE]),
-        (Exits,     &own_link,   [CRASH, CRASH,   OUTSIDE, OUTSIDE]),
-        (Exits,     &cluster,    [BOTH,  BOTH,    LATE,    LATE]),
+        //                        local  stack  agent    commands external
+        (Hangs,     &no_fault,   [LATE,  LATE,  OUTSIDE, OUTSIDE, OUTSIDE]),
+        (Hangs,     &own_link,   [LATE,  LATE,  LATE,    LATE,    LATE]),
+        (Hangs,     &cluster,    [LATE,  LATE,  LATE,    LATE,    LATE]),
+        (Rejects,   &no_fault,   [LATE,  LATE,  OUTSIDE, OUTSIDE, OUTSIDE]),
+        (Rejects,   &own_link,   [LATE,  LATE,  LATE,    LATE,    LATE]),
+        (Rejects,   &cluster,    [LATE,  LATE,  LATE,    LATE,    LATE]),
+        (Throttles, &no_fault,   [LATE,  LATE,  OUTSIDE, OUTSIDE, OUTSIDE]),
+        (Throttles, &own_link,   [LATE,  LATE,  OUTSIDE, OUTSIDE, OUTSIDE]),
+        (Throttles, &cluster,    [LATE,  LATE,  OUTSIDE, OUTSIDE, OUTSIDE]),
+        (Exits,     &no_fault,   [CRASH, CRASH, CRASH,   OUTSIDE, OUTSIDE]),
+        (Exits,     &own_link,   [CRASH, CRASH, CRASH,   OUTSIDE, OUTSIDE]),
+        (Exits,     &cluster,    [BOTH,  BOTH,  BOTH,    LATE,    LATE]),
     ];
 
     let mut stories = Vec::new();
@@ -101,6 +101,15 @@ fn a_node_that_hung_before_a_fault_excuses_only_those_that_may_need_it() {
     let blamed: Vec<_> = two.judged().service.not_recovered().into_iter().map(|miss| miss.node).collect();
     assert_eq!(blamed, ["n2"]);
     assert_eq!(two.fails("n3", Hangs).outcome(), OUTSIDE);
+}
+
+#[test]
+fn a_stall_before_a_fault_excuses_no_node_that_growler_owns() {
+    for (controller, outcome) in [(Local, LATE), (Stack, LATE), (Agent, OUTSIDE)] {
+        let all = Story::new(controller).fails("n1", Rejects).fails("n2", Rejects).fails("n3", Rejects);
+        assert_eq!(all.fault(60, Reach::Cluster).outcome(), outcome, "{controller:?}");
+        assert_eq!(Story::new(controller).judged().must_serve_final_reads, outcome == LATE, "{controller:?}");
+    }
 }
 
 #[test]

@@ -5,7 +5,7 @@ use std::time::Duration;
 use growler_checker::anomaly::admits;
 
 use self::Failure::{Exits, Hangs, Rejects, Throttles};
-use crate::internal::nodes::Controller::{Agent, Local};
+use crate::internal::nodes::Controller::{Agent, Local, Stack};
 use crate::internal::nodes::*;
 use crate::verdict::busy_time::BusyPeriod;
 use crate::verdict::{OpCounts, Results, RunEnd, VerdictInput};
@@ -62,7 +62,7 @@ impl Story {
 
     pub(super) fn fails(mut self, node: &'static str, failure: Failure) -> Self {
         self.failures.push((node, failure));
-        let is_seen = failure == Exits && matches!(self.controller, Local | Agent);
+        let is_seen = failure == Exits && matches!(self.controller, Local | Stack | Agent);
         self.others.extend(is_seen.then(|| exit(node, ExitKind::OfStartedNode, 45, None)));
         self
     }
