@@ -152,7 +152,9 @@ fn merge_all(objects: &[&dyn CheckedObject], reports: Vec<ObjectReport>) -> Repo
     let mut result = Report::valid();
     let (mut invalid, mut steps, mut certificate_steps) = (0_u64, 0_u64, 0_u64);
     let (mut observed, mut left) = (Observed::default(), Observed::default());
+    let mut undecided_keys = 0_u64;
     for (object, report) in objects.iter().zip(reports) {
+        let earlier_reasons = result.unknown.len();
         steps += report.steps;
         certificate_steps += report.certificate_steps;
         if !report.findings.is_empty() {
@@ -180,6 +182,7 @@ fn merge_all(objects: &[&dyn CheckedObject], reports: Vec<ObjectReport>) -> Repo
                 .unknown
                 .extend(apart.unchecked.filter(|_| is_decided).map(|facet| unchecked(*object, facet)));
         }
+        undecided_keys += u64::from(result.unknown.len() > earlier_reasons);
     }
     let spans = || objects.iter().flat_map(|object| object.spans());
     let stats = [
@@ -187,7 +190,7 @@ fn merge_all(objects: &[&dyn CheckedObject], reports: Vec<ObjectReport>) -> Repo
         (Stat::OPERATIONS.name(), spans().count() as u64),
         ("indeterminate", spans().filter(|span| span.indeterminate).count() as u64),
         (Stat::KEYS_INVALID.name(), invalid),
-        ("keys_unknown", result.unknown.len() as u64),
+        ("keys_unknown", undecided_keys),
         (Stat::STEPS.name(), steps),
         (Stat::CERTIFICATE_STEPS.name(), certificate_steps),
     ];
@@ -246,4 +249,39 @@ fn undecided(object: &dyn CheckedObject, from: Moment, to: Moment, why: Exhauste
     format!(
         "{key}: undecided in the window of the operations invoked at events {first} to {last}, because {reason}"
     )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    struct Unused;
+
+    impl CheckedObject for Unused {
+        fn key(&self) -> Option<&Key> {
+            None
+        }
+
+        fn spans(&self) -> Box<dyn DoubleEndedIterator<Item = Span> + '_> {
+            Box::new(std::iter::empty())
+        }
+    }
+
+    #[test]
+    fn a_key_that_is_undecided_for_two_reasons_counts_once() {
+        let report = |rest, has_more_than_lag| ObjectReport {
+            rest,
+            findings: Vec::new(),
+            has_more_than_lag,
+            same_until: Unaffected::ALL,
+            apart: None,
+            steps: 0,
+            certificate_steps: 0,
+        };
+        let reports = vec![report(unproved(END), true), report(Answer::Linearizable, false)];
+        let merged = merge(&[Unused, Unused], reports);
+
+        assert_eq!(merged.unknown.len(), 2);
+        assert_eq!(merged.stats["keys_unknown"], 1);
+    }
 }
