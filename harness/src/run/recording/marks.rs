@@ -61,7 +61,8 @@ struct Annotations {
     clock: RunClock,
     /// The next free index in the plan.
     next_index: Arc<AtomicUsize>,
-    annotations: Mutex<BTreeMap<usize, PlannedFault>>,
+    /// `None` once the run has taken them, so that no later mark is acknowledged.
+    annotations: Mutex<Option<BTreeMap<usize, PlannedFault>>>,
 }
 
 impl Marks {
@@ -74,7 +75,8 @@ impl Marks {
         next_index: Arc<AtomicUsize>,
     ) -> std::io::Result<Self> {
         let listener = with_socket(folder, SOCKET, UnixListener::bind)?;
-        let heard = Arc::new(Annotations { recorder, clock, next_index, annotations: Mutex::default() });
+        let annotations = Mutex::new(Some(BTreeMap::new()));
+        let heard = Arc::new(Annotations { recorder, clock, next_index, annotations });
         let hears = Arc::clone(&heard);
         let listening = tokio::spawn(async move {
             while let Ok((stream, _)) = listener.accept().await {
@@ -86,18 +88,12 @@ impl Marks {
 
     /// Stops listening, ends the open intervals, and returns the annotations by their indexes in the plan.
     pub(crate) fn end(self) -> BTreeMap<usize, PlannedFault> {
-        let open: Vec<_> = self
-            .heard
-            .annotations
-            .lock()
-            .values()
-            .filter(|fault| fault.actual.is_none())
-            .map(text_of)
-            .collect();
+        let mut annotations = self.heard.annotations.lock().take().unwrap_or_default();
+        let open: Vec<_> = annotations.values().filter(|fault| fault.actual.is_none()).map(text_of).collect();
         for text in open {
-            let _ = self.heard.record(&Mark { text, part: Part::End });
+            let _ = self.heard.record(&Mark { text, part: Part::End }, &mut annotations);
         }
-        std::mem::take(&mut *self.heard.annotations.lock())
+        annotations
     }
 }
 
@@ -118,15 +114,24 @@ impl Annotations {
         let mut line = String::new();
         tokio::io::BufReader::new(read.take(LONGEST)).read_line(&mut line).await?;
         let heard =
-            serde_json::from_str(&line).context("not a valid mark").and_then(|mark| self.record(&mark));
+            serde_json::from_str(&line).context("not a valid mark").and_then(|mark| self.accept(&mark));
         let answer = heard.err().map_or_else(String::new, |why| format!("{why:#}"));
         write.write_all(format!("{answer}\n").as_bytes()).await
     }
 
-    /// Records an annotation in the history, and keeps it as a fault for the plan. Fails if it ends an interval that is not
-    /// open, or is a beginning or a moment with the text of an open interval.
-    fn record(&self, Mark { text, part }: &Mark) -> anyhow::Result<()> {
-        let (now, mut annotations) = (self.clock.now_ns(), self.annotations.lock());
+    fn accept(&self, mark: &Mark) -> anyhow::Result<()> {
+        let mut annotations = self.annotations.lock();
+        self.record(mark, annotations.as_mut().context("the run has ended")?)
+    }
+
+    /// Records an annotation in the history, and keeps it in `annotations` as a fault for the plan. Fails if it ends an interval
+    /// that is not open, or is a beginning or a moment with the text of an open interval.
+    fn record(
+        &self,
+        Mark { text, part }: &Mark,
+        annotations: &mut BTreeMap<usize, PlannedFault>,
+    ) -> anyhow::Result<()> {
+        let now = self.clock.now_ns();
         let is_open = |fault: &PlannedFault| fault.actual.is_none() && text_of(fault) == *text;
         let open = annotations.iter().find(|(_, fault)| is_open(fault)).map(|(index, _)| *index);
         let at = match (part, open) {
@@ -189,5 +194,28 @@ pub(crate) fn tell(folder: &Path, mark: &Mark) -> anyhow::Result<()> {
         Some("") => Ok(()),
         Some(why) => Err(anyhow!("{why}")),
         None => Err(anyhow!("the run in {} ended before it recorded the mark", folder.display())),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn a_mark_is_either_in_the_plan_or_rejected() {
+        let folder = tempfile::tempdir().unwrap();
+        let clock = RunClock::start();
+        let recorder =
+            Recorder::create(&folder.path().join("history.jsonl"), move || clock.now_ns()).unwrap();
+        let marks = Marks::listen(folder.path(), recorder, clock, Arc::default()).unwrap();
+        let heard = Arc::clone(&marks.heard);
+        let begin = |text: &str| heard.accept(&Mark { text: text.to_owned(), part: Part::Begin });
+
+        begin("in time").unwrap();
+        let planned: Vec<_> =
+            marks.end().values().map(|fault| (text_of(fault), fault.actual.is_some())).collect();
+
+        assert_eq!(planned, [("in time".to_owned(), true)]);
+        assert_eq!(begin("too late").unwrap_err().to_string(), "the run has ended");
     }
 }
