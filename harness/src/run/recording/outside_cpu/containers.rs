@@ -1,4 +1,6 @@
 //! Finds the processes of a Compose stack's containers, which do not descend from growler.
+//!
+//! The engine's own work, such as writing their logs, counts as outside, because it also serves other containers and builds.
 
 use std::collections::BTreeSet;
 use std::fs;

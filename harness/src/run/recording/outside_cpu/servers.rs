@@ -2,10 +2,12 @@
 //! node's own load would excuse its slowness.
 //!
 //! They are the processes that listen on the nodes' ports, their descendants, and in turn those that these connect to,
-//! such as peers and the server behind a proxy. Those of a Compose stack are found by their [`containers`] instead.
+//! such as peers and the server behind a proxy.
 //!
 //! A part of the server that is reached otherwise, as through a Unix socket, counts as outside. Nothing is excused while a node
 //! that growler did not start is down, or if the server connects to another machine or is the program that started growler.
+//!
+//! None of this applies to a Compose stack, whose processes are found by their [`containers`].
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
