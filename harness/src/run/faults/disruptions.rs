@@ -41,14 +41,8 @@ impl FaultRecord<'_> {
         disruptions.failovers = self.failovers();
         disruptions.min_failovers = self.spec.options.min_failovers.unwrap_or(0);
         disruptions.full_restarts = self.full_restarts().len() as u64;
-        disruptions.scenarios = self
-            .scenarios
-            .scenarios
-            .iter()
-            .filter(|one| {
-                !matches!(one.outcome, Some(ScenarioOutcome::MaxUnavailable | ScenarioOutcome::NotLeader))
-            })
-            .count() as u64;
+        let outcomes = self.scenarios.scenarios.iter().map(|scenario| scenario.outcome);
+        disruptions.scenarios = outcomes.filter(|outcome| has_taken_effect(*outcome)).count() as u64;
 
         let sites = &self.scenarios.sites;
         disruptions.crash_points =
@@ -194,6 +188,12 @@ impl FaultRecord<'_> {
             _ => "if it takes longer, set a higher `failover`",
         }
     }
+}
+
+/// Whether a scenario counts in the summary. One that hit a follower in place of the leader counts only when it is repeated.
+fn has_taken_effect(outcome: Option<ScenarioOutcome>) -> bool {
+    use ScenarioOutcome::{MaxUnavailable, NoEffect, NotLeader};
+    !matches!(outcome, Some(MaxUnavailable | NoEffect | NotLeader))
 }
 
 fn are_all_dead(members: &[String], kills: &[(&PlannedFault, u64)]) -> bool {

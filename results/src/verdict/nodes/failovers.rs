@@ -22,7 +22,7 @@ pub struct Disruptions {
     pub min_failovers: u64,
     /// The number of times that all nodes were down at once.
     pub full_restarts: u64,
-    /// The number of fault scenarios that ran.
+    /// The number of fault scenarios that took effect.
     pub scenarios: u64,
     /// The number of kills and power losses that were triggered at a disk call.
     pub crash_points: u64,
