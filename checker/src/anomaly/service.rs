@@ -4,7 +4,7 @@ use super::descriptor::anomalies;
 
 anomalies! {
     NOT_RECOVERED = "not-recovered",
-        about: "the system missed the recovery deadline after the faults were healed",
+        about: "the system missed the recovery deadline while no fault was active",
         parent: None, severity: Inconsistent, cause: Certain(Availability), outdated: false,
         formerly: &[], script: Replay,
         expected: Some("The system serves requests again within --recovery after the faults are healed.");
