@@ -51,6 +51,12 @@ impl RunClock {
         Time(Time::from_ns(self.at_ns(moment)).0 - before.0)
     }
 
+    /// The time in the run of a past reading of this machine's wall clock.
+    pub(crate) fn time_of_timestamp(&self, timestamp: jiff::Timestamp) -> Time {
+        let age = Duration::try_from(jiff::Timestamp::now().duration_since(timestamp)).unwrap_or_default();
+        Time(self.now().0 - Time::from_ns(nanoseconds(age)).0)
+    }
+
     /// The clock as the recorder and the nemesis take it.
     pub fn as_function(&self) -> Arc<dyn Fn() -> u64 + Send + Sync> {
         let clock = *self;

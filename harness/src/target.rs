@@ -205,7 +205,7 @@ impl System {
     pub(crate) fn shortage(&self) -> Option<String> {
         shortage::of_descriptors().or_else(|| match self {
             Self::Bundled(b) => shortage::of_room(&b.data),
-            Self::Cluster(c) => shortage::of_room(&c.data),
+            Self::Cluster(c) => c.disk_shortage(),
             Self::Endpoints(_) => None,
         })
     }

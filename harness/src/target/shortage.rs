@@ -44,19 +44,24 @@ pub(crate) fn of_descriptors() -> Option<String> {
     })
 }
 
-/// A sentence with advice if the disk of `folder` has less than `ROOM` bytes free. Do not pass a node's own directory, which the
-/// fault `disk-full` can make look full.
+/// A sentence with advice if the disk of the temporary `folder` is full. Do not pass a node's own directory, which the fault
+/// `disk-full` can make look full.
 pub(crate) fn of_room(folder: &Path) -> Option<String> {
+    full_disk(folder).map(|full| format!("{full}; free some space, or point TMPDIR to another disk"))
+}
+
+/// A sentence with advice if the disk of `folder`, where Docker keeps containers and volumes, is full.
+pub(super) fn of_docker_room(folder: &Path) -> Option<String> {
+    full_disk(folder).map(|full| format!("{full}; free some space there"))
+}
+
+/// A sentence that says so if the disk of `folder` has less than `ROOM` bytes free.
+fn full_disk(folder: &Path) -> Option<String> {
     let disk = statvfs(folder).ok()?;
     // The widths of these numbers depend on the system.
     let free = u128::from(disk.blocks_available()) * u128::from(disk.fragment_size());
-    (free < ROOM).then(|| {
-        format!(
-            "the nodes' data disk is full: {free} bytes are free in {}; free some space, or point TMPDIR \
-             to another disk",
-            folder.display()
-        )
-    })
+    (free < ROOM)
+        .then(|| format!("the nodes' data disk is full: {free} bytes are free in {}", folder.display()))
 }
 
 /// A shortage event for the first line of the node's `log` that shows one of the errors in `SHORT`, as `(os error N)`. It is

@@ -16,17 +16,20 @@ pub(crate) mod removal;
 
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use anyhow::{Context, anyhow, bail};
+use growler_results::internal::nodes::NodeEvent;
 use itertools::Itertools;
+use jiff::Timestamp;
 use serde_json::{Value, json};
 
+use crate::clock::RunClock;
 use crate::docker::{Docker, block_on, docker, read_project};
 use crate::spec::{ClusterFile, Variables, with_host};
-use helper::Helper;
+use helper::{Helper, helper_name};
 
 /// The label of everything that belongs to a copy. Its value is the name of the copy's project.
 const LABEL: &str = "growler.project";
@@ -34,6 +37,8 @@ const LABEL: &str = "growler.project";
 pub(super) struct Stack {
     /// The name of the copy's project, with which the names of its containers, networks, volumes and images begin.
     pub(super) name: String,
+    /// The directory in which the engine keeps containers and volumes.
+    pub(super) docker_root: PathBuf,
     /// The project, in the JSON form of a compose file.
     project: Value,
     /// The address of each service that has one.
@@ -41,6 +46,8 @@ pub(super) struct Stack {
     helper: Option<Helper>,
     /// The full IDs of the copy's containers, including the helper. Set once they are created.
     container_ids: OnceLock<Vec<String>>,
+    /// When the services had become healthy.
+    healthy_at: OnceLock<Timestamp>,
     is_removed: AtomicBool,
 }
 
@@ -58,13 +65,17 @@ impl Stack {
             tracing::warn!("an earlier run was killed: removed its stack {abandoned}");
         }
 
+        let docker_root = docker("info --format {{.DockerRootDir}}").output().await?;
+
         // From here on, dropping the stack removes what has been created.
         let mut stack = Self {
             name,
+            docker_root: docker_root.into(),
             project,
             addresses: BTreeMap::new(),
             helper: None,
             container_ids: OnceLock::new(),
+            healthy_at: OnceLock::new(),
             is_removed: AtomicBool::new(false),
         };
         stack.helper = Some(Helper::start(&stack.name, file.is_run_by_growler).await?);
@@ -149,9 +160,42 @@ impl Stack {
             readiness::await_health(&self.name, file).await
         };
         match started.await {
-            Ok(containers) => Ok(readiness::complete(file, &containers)),
+            Ok(containers) => {
+                self.healthy_at.get_or_init(Timestamp::now);
+                Ok(readiness::complete(file, &containers))
+            }
             Err(e) => Err(self.explain(&e, logs).await),
         }
+    }
+
+    /// A sentence that says so if the engine does not respond, or the helper has stopped.
+    pub(super) async fn why_agents_are_lost(&self) -> Option<String> {
+        let helper = helper_name(&self.name);
+        match docker("ps --quiet").args([format!("--filter=name={helper}")]).words().await {
+            Ok(running) => running
+                .is_empty()
+                .then(|| format!("growler's helper container {helper} stopped during the run")),
+            Err(e) => Some(format!("Docker's engine stopped responding during the run: {e:#}")),
+        }
+    }
+
+    /// An event for each service that is no node, and has exited with an error since the stack became healthy. Empty if the
+    /// engine does not respond, which `why_agents_are_lost` reports.
+    pub(super) async fn failed_services(&self, file: &ClusterFile, clock: RunClock) -> Vec<NodeEvent> {
+        let Some(healthy_at) = self.healthy_at.get() else { return Vec::new() };
+        let mut events = Vec::new();
+        for container in readiness::inspect(&self.name).await.unwrap_or_default() {
+            let Some(service) = container.service().filter(|name| !file.nodes.contains_key(*name)) else {
+                continue;
+            };
+            let Some(failed_at) = container.failed_at().filter(|at| at > healthy_at) else { continue };
+            let reason = format!(
+                "the service {service} {}, and the nodes or the clients may need it; growler restarts only nodes",
+                container.trouble()
+            );
+            events.push(NodeEvent::ServiceFailure { at: clock.time_of_timestamp(failed_at), reason });
+        }
+        events
     }
 
     /// Saves the logs of the failed services under `logs`, and returns `error` with the last line of each appended.

@@ -159,6 +159,15 @@ pub enum NodeEvent {
         at: Time,
         reason: String,
     },
+    /// Why the agents of a Compose stack were lost: their container or Docker's engine has stopped.
+    AgentsLost {
+        reason: String,
+    },
+    /// A service of a Compose stack that is no node exited with an error. The user's own stack might have restarted it.
+    ServiceFailure {
+        at: Time,
+        reason: String,
+    },
     /// A failure of growler's client, or the user's, prevented probes from being sent to this node. Without a node, it concerns
     /// the clients' route to the cluster.
     ClientFailure {

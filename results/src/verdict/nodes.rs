@@ -86,6 +86,8 @@ pub fn judge_nodes(events: &[NodeEvent]) -> NodeVerdict {
                 verdict.service.has_busy_final_reads = log.busy.dominates(&(from.ns()..until.ns()));
             }
             NodeEvent::SlowStart { node, reason } => verdict.add_slow_start(node, reason),
+            // This explains the undecided exits, so it precedes them.
+            NodeEvent::AgentsLost { reason } => verdict.environment.insert(0, reason.clone()),
             NodeEvent::ReplicasHidden => verdict.service.has_hidden_replicas = true,
             NodeEvent::FinalReadsSkipped => verdict.service.lacks_final_reads = true,
             _ => (),
@@ -183,6 +185,9 @@ impl Excuse {
             NodeEvent::FailedHeal { node, at, .. } => (node, Period { from: *at, until: None }, None),
             NodeEvent::Shortage { node, at, reason } => {
                 (node, Period { from: *at, until: None }, Some(reason))
+            }
+            NodeEvent::ServiceFailure { at, reason } => {
+                (&None, Period { from: *at, until: None }, Some(reason))
             }
             NodeEvent::ClientFailure { node, period, reason } => (node, *period, Some(reason)),
             _ => return None,

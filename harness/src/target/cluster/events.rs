@@ -18,6 +18,7 @@ use super::agents::{Agents, CONFIRMATION_TIME};
 use crate::clock::RunClock;
 use crate::interrupt::Interrupt;
 use crate::spec::Lifecycle;
+use crate::target::shortage;
 
 impl OwnCluster {
     pub(in crate::target) fn setting(&self) -> Setting {
@@ -43,6 +44,12 @@ impl OwnCluster {
     /// The shortage that kept a node from starting, if any.
     pub(in crate::target) fn start_shortage(&self, clock: RunClock) -> Option<NodeEvent> {
         self.nodes.runner.shortage.event(clock)
+    }
+
+    /// Describes the shortage if a disk that holds the nodes' data is full.
+    pub(in crate::target) fn disk_shortage(&self) -> Option<String> {
+        let docker_root = self.nodes.stack.as_ref().map(|stack| stack.docker_root.as_path());
+        shortage::of_room(&self.data).or_else(|| shortage::of_docker_room(docker_root?))
     }
 
     pub(in crate::target) fn own_exit_time(&self, node: &str) -> Option<Instant> {
@@ -105,6 +112,14 @@ impl OwnCluster {
             server_ends.into_iter().map(|(node, time, end)| server_end(node, clock.time_of(time), end)),
         );
 
+        if let Some(stack) = &self.nodes.stack {
+            if events.iter().any(shows_lost_agent) {
+                events
+                    .extend(stack.why_agents_are_lost().await.map(|reason| NodeEvent::AgentsLost { reason }));
+            }
+            events.extend(stack.failed_services(&self.nodes.file, clock).await);
+        }
+
         events.extend(self.nodes.disk_faults.take_events(clock));
         for (name, node) in &self.nodes.file.nodes {
             events.extend(self.nodes.disk_faults.take_alarms(name, &node.alarms, clock));
@@ -127,6 +142,10 @@ async fn confirmed_exits(
         () = interrupted => (),
     }
     agents.take_exits(end)
+}
+
+fn shows_lost_agent(event: &NodeEvent) -> bool {
+    matches!(event, NodeEvent::Exit(Exit { kind: ExitKind::WithAgent | ExitKind::Unconfirmed, .. }))
 }
 
 fn server_end(node: NodeName, at: Time, end: nemesis::ServerEnd) -> NodeEvent {

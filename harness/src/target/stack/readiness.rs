@@ -9,6 +9,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::bail;
 use itertools::Itertools;
+use jiff::Timestamp;
 use nix::sys::signal::Signal;
 use serde_json::Value;
 
@@ -24,7 +25,7 @@ const PROGRESS_INTERVAL: Duration = Duration::from_secs(10);
 pub(super) struct Container(Value);
 
 impl Container {
-    fn service(&self) -> Option<&str> {
+    pub(super) fn service(&self) -> Option<&str> {
         self.0["Config"]["Labels"]["com.docker.compose.service"].as_str()
     }
 
@@ -41,8 +42,14 @@ impl Container {
         self.has_health("unhealthy") || self.0["State"]["ExitCode"] != 0
     }
 
+    /// When it exited with an error. `None` if it has not.
+    pub(super) fn failed_at(&self) -> Option<Timestamp> {
+        let finished_at = self.0["State"]["FinishedAt"].as_str()?.parse().ok()?;
+        (self.status() == "exited" && self.has_failed()).then_some(finished_at)
+    }
+
     /// Describes a container that has exited or is unhealthy, as a clause such as `exited with 1` or `is unhealthy`.
-    fn trouble(&self) -> String {
+    pub(super) fn trouble(&self) -> String {
         let state = &self.0["State"];
         if self.status() == "exited" {
             return format!("exited with {}", state["ExitCode"]);
@@ -82,7 +89,7 @@ impl Container {
     }
 }
 
-async fn inspect(project: &str) -> anyhow::Result<Vec<Container>> {
+pub(super) async fn inspect(project: &str) -> anyhow::Result<Vec<Container>> {
     let ids = list_containers(project).await?;
     let Value::Array(all) = docker("container inspect").args(ids).json().await? else {
         return Ok(Vec::new());

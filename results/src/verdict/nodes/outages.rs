@@ -5,8 +5,8 @@
 //!
 //! For a node that missed a probe, the first that matches applies:
 //!
-//! - It had an excuse: a failed heal, a lost host, a failing client, a corrupted leader, or a lack of disk space or file
-//!   descriptors. That is `environment`.
+//! - It had an excuse: a failed heal, a lost host, a failing client, a failed service of its Compose stack, a corrupted
+//!   leader, or a lack of disk space or file descriptors. That is `environment`.
 //! - A fault had reached it since it last served, and before it crashed or stalled. That is `not-recovered`.
 //! - It was down after a crash. That is only `node-crashed`.
 //! - It is growler's own: one of the bundled store, one with `run`, or one of a Compose stack. That is `not-recovered`.

@@ -227,6 +227,27 @@ fn nodes_are_not_blamed_if_all_may_need_an_excused_one() {
 }
 
 #[test]
+fn a_failed_service_of_a_stack_excuses_only_later_outages() {
+    let failure =
+        |second| NodeEvent::ServiceFailure { at: at(second), reason: "the proxy exited".to_owned() };
+    let hung = Story::new(Stack).fault(40, Reach::Cluster).fails("n1", Hangs);
+
+    assert_eq!(hung.clone().with(failure(45)).results().reasons, ["the proxy exited"]);
+    assert_eq!(hung.clone().with(failure(45)).outcome(), OUTSIDE);
+    assert_eq!(hung.with(failure(70)).outcome(), LATE);
+    assert_eq!(Story::new(Stack).with(failure(45)).outcome(), "pass");
+}
+
+#[test]
+fn the_cause_of_lost_agents_precedes_their_undecided_exits() {
+    let unseen = Story::new(Stack).with(exit("n1", ExitKind::Unconfirmed, 45, None));
+    let story = unseen.with(NodeEvent::AgentsLost { reason: "the helper stopped".to_owned() });
+
+    assert_eq!(story.outcome(), OUTSIDE);
+    assert_eq!(story.results().reasons[0], "the helper stopped");
+}
+
+#[test]
 fn a_failed_client_excuses_no_other_probes() {
     let all = Story::new(Local).fails("n1", Hangs).fails("n2", Hangs).fails("n3", Hangs);
     for node in [None, Some("n1".to_owned())] {
