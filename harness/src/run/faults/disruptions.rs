@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use growler_checker::finding::{Note, NoteKind};
 use growler_nemesis::internal::{
-    Change, FaultFacts, Property, ScenarioOutcome, ScenarioReport, Topology, may_have_one_leader,
+    Change, FaultFacts, Property, Scenario, ScenarioOutcome, ScenarioReport, Topology, may_have_one_leader,
 };
 use growler_nemesis::run::Outage;
 use growler_nemesis::{Outcome, Plan, PlannedFault};
@@ -41,8 +41,9 @@ impl FaultRecord<'_> {
         disruptions.failovers = self.failovers();
         disruptions.min_failovers = self.spec.options.min_failovers.unwrap_or(0);
         disruptions.full_restarts = self.full_restarts().len() as u64;
-        let outcomes = self.scenarios.scenarios.iter().map(|scenario| scenario.outcome);
-        disruptions.scenarios = outcomes.filter(|outcome| has_taken_effect(*outcome)).count() as u64;
+        let scenarios = self.scenarios.scenarios.iter();
+        disruptions.scenarios =
+            scenarios.filter(|scenario| has_taken_effect(scenario, self.plan)).count() as u64;
 
         let sites = &self.scenarios.sites;
         disruptions.crash_points =
@@ -190,12 +191,49 @@ impl FaultRecord<'_> {
     }
 }
 
-/// Whether a scenario counts in the summary. One that hit a follower in place of the leader counts only when it is repeated.
-fn has_taken_effect(outcome: Option<ScenarioOutcome>) -> bool {
-    use ScenarioOutcome::{MaxUnavailable, NoEffect, NotLeader};
-    !matches!(outcome, Some(MaxUnavailable | NoEffect | NotLeader))
+/// Whether a scenario was completed, or ended early after one of its faults had taken effect. One that was refused, or hit a
+/// follower in place of the leader, does not count.
+fn has_taken_effect(scenario: &Scenario, plan: &Plan) -> bool {
+    match scenario.outcome {
+        Some(ScenarioOutcome::Completed) => true,
+        Some(ScenarioOutcome::MaxUnavailable | ScenarioOutcome::NotLeader) => false,
+        _ => {
+            let [began, ended] = scenario.actual.unwrap_or_default();
+            let installed = plan.faults.iter().filter(|fault| fault.outcome == Some(Outcome::Installed));
+            installed.filter_map(|fault| fault.actual).any(|[start, _]| (began..ended).contains(&start))
+        }
+    }
 }
 
 fn are_all_dead(members: &[String], kills: &[(&PlannedFault, u64)]) -> bool {
     members.iter().all(|node| kills.iter().any(|(kill, _)| kill.targets.contains(node)))
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{from_value, json};
+
+    use super::*;
+
+    #[test]
+    fn a_scenario_that_ended_early_counts_only_if_a_fault_of_it_took_effect() {
+        let plan: Plan = from_value(json!({ "faults": [
+            { "fault": "kill", "planned": [12, 14], "actual": [12, 14], "outcome": "installed" },
+            { "fault": "kill", "planned": [22, 24], "actual": [22, 24], "outcome": "no-effect" },
+        ] }))
+        .unwrap();
+
+        for (outcome, began, counts) in [
+            ("completed", 20, true),
+            ("no-effect", 10, true),
+            ("no-effect", 20, false),
+            ("out-of-time", 10, true),
+            ("out-of-time", 30, false),
+            ("not-leader", 10, false),
+        ] {
+            let scenario =
+                json!({ "name": "s", "steps": [], "outcome": outcome, "actual": [began, began + 10] });
+            assert_eq!(has_taken_effect(&from_value(scenario).unwrap(), &plan), counts, "{outcome} {began}");
+        }
+    }
 }
