@@ -183,7 +183,7 @@ impl Run {
             return;
         }
 
-        if alarmed || self.test.heal_failed || self.probe_after_load(scene.probes, load_end).await {
+        if alarmed || self.test.heal_failed || self.probe_after_load(scene, load_end).await {
             self.read_finally(scene, &tasks.load, &tasks.control, &mut tasks.workers, alarmed).await;
         }
     }

@@ -46,9 +46,15 @@ pub(super) struct Stack {
     helper: Option<Helper>,
     /// The full IDs of the copy's containers, including the helper. Set once they are created.
     container_ids: OnceLock<Vec<String>>,
-    /// When the services had become healthy.
-    healthy_at: OnceLock<Timestamp>,
+    started: OnceLock<Started>,
     is_removed: AtomicBool,
+}
+
+/// What is known of a copy once its services are healthy.
+struct Started {
+    at: Timestamp,
+    /// The directory for the services' logs.
+    logs: PathBuf,
 }
 
 impl Stack {
@@ -75,7 +81,7 @@ impl Stack {
             addresses: BTreeMap::new(),
             helper: None,
             container_ids: OnceLock::new(),
-            healthy_at: OnceLock::new(),
+            started: OnceLock::new(),
             is_removed: AtomicBool::new(false),
         };
         stack.helper = Some(Helper::start(&stack.name, file.is_run_by_growler).await?);
@@ -161,7 +167,7 @@ impl Stack {
         };
         match started.await {
             Ok(containers) => {
-                self.healthy_at.get_or_init(Timestamp::now);
+                self.started.get_or_init(|| Started { at: Timestamp::now(), logs: logs.to_owned() });
                 Ok(readiness::complete(file, &containers))
             }
             Err(e) => Err(self.explain(&e, logs).await),
@@ -179,20 +185,22 @@ impl Stack {
         }
     }
 
-    /// An event for each service that is no node, and has exited with an error since the stack became healthy. Empty if the
-    /// engine does not respond, which `why_agents_are_lost` reports.
+    /// An event for each service that is no node, and has exited with an error since the stack became healthy. It also
+    /// saves their logs. Empty if the engine does not respond, which `why_agents_are_lost` reports.
     pub(super) async fn failed_services(&self, file: &ClusterFile, clock: RunClock) -> Vec<NodeEvent> {
-        let Some(healthy_at) = self.healthy_at.get() else { return Vec::new() };
+        let Some(started) = self.started.get() else { return Vec::new() };
         let mut events = Vec::new();
         for container in readiness::inspect(&self.name).await.unwrap_or_default() {
             let Some(service) = container.service().filter(|name| !file.nodes.contains_key(*name)) else {
                 continue;
             };
-            let Some(failed_at) = container.failed_at().filter(|at| at > healthy_at) else { continue };
+            let Some(failed_at) = container.failed_at().filter(|at| *at > started.at) else { continue };
+            let quotation = readiness::save_log(&container, &started.logs).await.unwrap_or_default();
             let reason = format!(
-                "the service {service} {}, and the nodes or the clients may need it; growler restarts only nodes",
+                "the service {service} {}, and the nodes or the clients may need it; growler restarts only nodes{quotation}",
                 container.trouble()
             );
+            let reason = file.vars.secrets().redact_output(&reason);
             events.push(NodeEvent::ServiceFailure { at: clock.time_of_timestamp(failed_at), reason });
         }
         events

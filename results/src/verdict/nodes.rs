@@ -88,6 +88,10 @@ pub fn judge_nodes(events: &[NodeEvent]) -> NodeVerdict {
             NodeEvent::SlowStart { node, reason } => verdict.add_slow_start(node, reason),
             // This explains the undecided exits, so it precedes them.
             NodeEvent::AgentsLost { reason } => verdict.environment.insert(0, reason.clone()),
+            // The failure also excuses failed final reads, so it is reported even if it explains no outage.
+            NodeEvent::ServiceFailure { reason, .. } if !verdict.environment.contains(reason) => {
+                verdict.add_note(Note::remark(reason.clone()));
+            }
             NodeEvent::ReplicasHidden => verdict.service.has_hidden_replicas = true,
             NodeEvent::FinalReadsSkipped => verdict.service.lacks_final_reads = true,
             _ => (),

@@ -7,16 +7,22 @@ use growler_results::internal::nodes::{NodeEvent, Readability, Time, judge_nodes
 use growler_workloads::internal::{TableKind, table_kind};
 use growler_workloads::workload::Mode;
 
+use super::Scene;
 use crate::run::Run;
-use crate::run::recovery::Probes;
 
 impl Run {
     /// Probes all nodes and logs that round, unless one has missed a deadline at or after `load_end`. Returns whether the final
     /// reads should be made: whether, by the probes, the system can serve them reliably.
-    pub(super) async fn probe_after_load(&mut self, probes: &Probes, load_end: Time) -> bool {
+    pub(super) async fn probe_after_load(&mut self, scene: &Scene<'_>, load_end: Time) -> bool {
+        let probes = scene.probes;
         let has_just_missed = self.node_log.missed_rounds().iter().any(|round| round.deadline >= load_end);
         if !has_just_missed {
             self.node_log.append(NodeEvent::Probes(self.probe_all(probes).await));
+        }
+
+        // If a service that the nodes need has failed, writes may not have reached every replica.
+        if let Some(cluster) = scene.system.own_cluster() {
+            self.node_log.extend(cluster.failed_services(self.clock, &self.interrupt).await);
         }
 
         let can_read = match self.node_log.read(judge_nodes).readability {

@@ -112,19 +112,24 @@ impl OwnCluster {
             server_ends.into_iter().map(|(node, time, end)| server_end(node, clock.time_of(time), end)),
         );
 
-        if let Some(stack) = &self.nodes.stack {
-            if events.iter().any(shows_lost_agent) {
-                events
-                    .extend(stack.why_agents_are_lost().await.map(|reason| NodeEvent::AgentsLost { reason }));
-            }
-            events.extend(stack.failed_services(&self.nodes.file, clock).await);
+        if let Some(stack) = self.nodes.stack.as_ref().filter(|_| events.iter().any(shows_lost_agent)) {
+            let reason = unless_abandoned(stack.why_agents_are_lost(), end, interrupt).await.flatten();
+            events.extend(reason.map(|reason| NodeEvent::AgentsLost { reason }));
         }
+        events.extend(self.failed_services(clock, interrupt).await);
 
         events.extend(self.nodes.disk_faults.take_events(clock));
         for (name, node) in &self.nodes.file.nodes {
             events.extend(self.nodes.disk_faults.take_alarms(name, &node.alarms, clock));
         }
         events
+    }
+
+    /// Events for the services of a stack that are no nodes, and have failed. Empty without a stack.
+    pub(crate) async fn failed_services(&self, clock: RunClock, interrupt: &Interrupt) -> Vec<NodeEvent> {
+        let Some(stack) = &self.nodes.stack else { return Vec::new() };
+        let failures = stack.failed_services(&self.nodes.file, clock);
+        unless_abandoned(failures, Instant::now(), interrupt).await.unwrap_or_default()
     }
 }
 
@@ -133,15 +138,24 @@ async fn confirmed_exits(
     end: Instant,
     interrupt: &Interrupt,
 ) -> Vec<(NodeName, RemoteExit)> {
+    unless_abandoned(agents.confirm_exits(end), end, interrupt).await;
+    agents.take_exits(end)
+}
+
+/// Awaits `inquiry`. After an interruption, gives up once `CONFIRMATION_TIME` has passed since `began`.
+async fn unless_abandoned<T>(
+    inquiry: impl Future<Output = T>,
+    began: Instant,
+    interrupt: &Interrupt,
+) -> Option<T> {
     let interrupted = async {
         interrupt.wait().await;
-        tokio::time::sleep(CONFIRMATION_TIME.saturating_sub(end.elapsed())).await;
+        tokio::time::sleep(CONFIRMATION_TIME.saturating_sub(began.elapsed())).await;
     };
     tokio::select! {
-        () = agents.confirm_exits(end) => (),
-        () = interrupted => (),
+        result = inquiry => Some(result),
+        () = interrupted => None,
     }
-    agents.take_exits(end)
 }
 
 fn shows_lost_agent(event: &NodeEvent) -> bool {

@@ -3,7 +3,6 @@
 //! The *copy* is the throw-away copy of the user's Compose project (*stack*) that a run tests. Some of its services are the
 //! cluster's nodes.
 
-use std::fmt::Write;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
@@ -148,21 +147,24 @@ pub(super) fn complete(file: &ClusterFile, containers: &[Container]) -> ClusterF
     file
 }
 
-/// Saves the last 200 log lines of each failed service as `SERVICE/node.log` under `logs`. Returns text to append to an error:
-/// for each such service, a clause that begins with `; ` and quotes its last line.
+/// Saves the log of each failed service under `logs`. Returns the clauses of [`save_log`], to append to an error.
 pub(super) async fn save_failures(project: &str, logs: &Path) -> String {
     let mut clauses = String::new();
     for container in inspect(project).await.unwrap_or_default().iter().filter(|one| one.has_failed()) {
-        let Some((service, id)) = container.service().zip(container.0["Id"].as_str()) else { continue };
-        let Ok(printed) = docker("logs --tail 200").args([id]).run().await else { continue };
-        let lines: Vec<String> = printed.stdout.lines().map(str::to_owned).chain(printed.stderr).collect();
-
-        let directory = logs.join(service);
-        let log = directory.join("node.log");
-        let saved = std::fs::create_dir_all(&directory).and_then(|()| std::fs::write(&log, lines.join("\n")));
-        if let Some(last) = lines.last().filter(|_| saved.is_ok()) {
-            let _ = write!(clauses, "; the log of {service}, {}, ends with `{last}`", log.display());
-        }
+        clauses.extend(save_log(container, logs).await);
     }
     clauses
+}
+
+/// Saves the last 200 log lines of a service as `SERVICE/node.log` under `logs`. Returns a clause that begins with `; ` and
+/// quotes the last line, or `None` if no line was saved.
+pub(super) async fn save_log(container: &Container, logs: &Path) -> Option<String> {
+    let (service, id) = container.service().zip(container.0["Id"].as_str())?;
+    let printed = docker("logs --tail 200").args([id]).run().await.ok()?;
+    let lines: Vec<String> = printed.stdout.lines().map(str::to_owned).chain(printed.stderr).collect();
+
+    let directory = logs.join(service);
+    let log = directory.join("node.log");
+    std::fs::create_dir_all(&directory).and_then(|()| std::fs::write(&log, lines.join("\n"))).ok()?;
+    Some(format!("; the log of {service}, {}, ends with `{}`", log.display(), lines.last()?))
 }

@@ -235,7 +235,10 @@ fn a_failed_service_of_a_stack_excuses_only_later_outages() {
     assert_eq!(hung.clone().with(failure(45)).results().reasons, ["the proxy exited"]);
     assert_eq!(hung.clone().with(failure(45)).outcome(), OUTSIDE);
     assert_eq!(hung.with(failure(70)).outcome(), LATE);
-    assert_eq!(Story::new(Stack).with(failure(45)).outcome(), "pass");
+
+    let unharmed = Story::new(Stack).with(failure(45));
+    assert_eq!(unharmed.outcome(), "pass");
+    assert!(unharmed.results().notes.concat().contains("the proxy exited"));
 }
 
 #[test]
