@@ -112,7 +112,7 @@ impl OwnCluster {
             server_ends.into_iter().map(|(node, time, end)| server_end(node, clock.time_of(time), end)),
         );
 
-        if let Some(stack) = self.nodes.stack.as_ref().filter(|_| events.iter().any(shows_lost_agent)) {
+        if let Some(stack) = &self.nodes.stack {
             let reason = unless_abandoned(stack.why_agents_are_lost(), end, interrupt).await.flatten();
             events.extend(reason.map(|reason| NodeEvent::AgentsLost { reason }));
         }
@@ -156,10 +156,6 @@ async fn unless_abandoned<T>(
         result = inquiry => Some(result),
         () = interrupted => None,
     }
-}
-
-fn shows_lost_agent(event: &NodeEvent) -> bool {
-    matches!(event, NodeEvent::Exit(Exit { kind: ExitKind::WithAgent | ExitKind::Unconfirmed, .. }))
 }
 
 fn server_end(node: NodeName, at: Time, end: nemesis::ServerEnd) -> NodeEvent {
