@@ -228,11 +228,6 @@ impl OwnCluster {
         Ok(())
     }
 
-    /// The full IDs of the stack's containers. `None` without a stack.
-    pub(crate) fn container_ids(&self) -> Option<&[String]> {
-        self.nodes.stack.as_ref()?.container_ids()
-    }
-
     pub(crate) fn cluster(&self) -> Arc<dyn Cluster> {
         Arc::clone(&self.nodes) as Arc<dyn Cluster>
     }

@@ -219,7 +219,7 @@ mod tests {
     fn a_scenario_that_ended_early_counts_only_if_a_fault_of_it_took_effect() {
         let plan: Plan = from_value(json!({ "faults": [
             { "fault": "kill", "planned": [12, 14], "actual": [12, 14], "outcome": "installed" },
-            { "fault": "kill", "planned": [22, 24], "actual": [22, 24], "outcome": "no-effect" },
+            { "fault": "kill", "planned": [22, 24], "actual": [22, 24], "outcome": "indeterminate" },
         ] }))
         .unwrap();
 

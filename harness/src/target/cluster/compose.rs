@@ -6,9 +6,17 @@
 use std::path::Path;
 use std::sync::Arc;
 
+use super::OwnCluster;
 use super::command_runner::CommandRunner;
 use crate::spec::ClusterFile;
 use crate::target::stack::Stack;
+
+impl OwnCluster {
+    /// The full IDs of the stack's containers. `None` without a stack.
+    pub(crate) fn container_ids(&self) -> Option<&[String]> {
+        self.nodes.stack.as_ref()?.container_ids()
+    }
+}
 
 impl CommandRunner {
     /// Runs the cluster file's `set-up` command, which may build an image or write files, and then starts the stack. Returns the
