@@ -295,6 +295,27 @@ fn a_crash_is_blamed_only_on_a_case_that_ran_alone() {
 }
 
 #[test]
+fn a_case_is_a_suspect_unless_the_server_was_known_to_be_gone_when_it_was_sent() {
+    for (error, probes) in [("connection-refused", 1), ("connection-lost", 3)] {
+        for (is_concurrent, suspects) in [(true, vec!["a"]), (false, vec![])] {
+            let probe = format!(r#"{{"get": 1}} => fail ! {error}"#);
+            let probed = (0..probes).fold(Run::new(), |run, _| run.send(json!("upkeep"), &probe));
+            let last_failure = probed.lines.len() - 1;
+            let mut run = probed.case("a", &[r#"{"delete": 1} => info ! connection-lost"#]);
+            if is_concurrent {
+                // The last probe is on another table, and fails only after the case was sent.
+                let other = |line: &Value| line.to_string().replace(r#""table":"t""#, r#""table":"other""#);
+                run.lines[last_failure - 1] = other(&run.lines[last_failure - 1]).parse().unwrap();
+                run.lines.swap(last_failure, last_failure + 1);
+            }
+
+            let evaluation = run.evaluation();
+            assert_eq!(cases_of(&evaluation).unwrap().crash_suspects, suspects, "{error} {is_concurrent}");
+        }
+    }
+}
+
+#[test]
 fn a_missing_record_is_an_outcome_and_leaves_the_verdict_open() {
     let run = Run::new().case("a", &[PUT, r#"{"poll": 1, "deadline": "catch_up"} => {"Records": []}"#]);
     assert_eq!(run.outcome("a"), "2 wrong-stream-content: record: null");

@@ -59,6 +59,12 @@ impl Ledger {
     /// the response. Only the requests of attempts and final reads are checked. The caller must pass the requests on
     /// each table in the order in which they were sent.
     pub fn observe(&mut self, exchange: &Exchange<'_>) -> Verdict {
+        self.observe_ended(exchange, exchange.op)
+    }
+
+    /// Like `observe`, for a caller that passes exchanges in the order of their invocations. `ended` is the index of the
+    /// exchange's completion.
+    pub(crate) fn observe_ended(&mut self, exchange: &Exchange<'_>, ended: u64) -> Verdict {
         self.hand_over(exchange);
         let verdict = match exchange.role {
             Role::Step { attempt, step } | Role::Resync { attempt, step } => {
@@ -70,7 +76,7 @@ impl Ledger {
         self.inform_listeners(exchange);
         self.note_effects(exchange);
 
-        if let Some(suspect) = self.outage.observe(exchange) {
+        if let Some(suspect) = self.outage.observe(exchange, ended) {
             self.blame(&suspect);
         }
         verdict
@@ -162,7 +168,7 @@ impl Ledger {
 
         if exchange.has_lost_connection() {
             let failure = Failure { kind: Kind::ServerCrash, ..replay.error_of(exchange, step) };
-            self.outage.suspect(Suspect { attempt: Arc::clone(attempt), failure });
+            self.outage.suspect(Suspect { attempt: Arc::clone(attempt), failure }, exchange.op);
         }
         verdict
     }

@@ -41,6 +41,8 @@ pub(super) struct Outage {
     /// Whether a connection was refused since the last response.
     is_refusing: bool,
     lost_probes: u32,
+    /// The index of the event by which the requests that first showed the server to be gone had all failed.
+    known_by: u64,
 }
 
 impl Outage {
@@ -48,16 +50,19 @@ impl Outage {
         self.is_refusing || self.lost_probes >= LOST_PROBES
     }
 
-    pub(super) fn suspect(&mut self, suspect: Suspect) {
+    /// Adds a suspect whose request was invoked at the event `op`, unless the server was known to be gone by then. Exchanges
+    /// arrive in the order of their invocations, so an earlier one may have failed only because of this one.
+    pub(super) fn suspect(&mut self, suspect: Suspect, op: u64) {
+        let was_gone = self.is_server_gone() && self.known_by <= op;
         let is_listed = self.suspects.iter().any(|earlier| earlier.attempt.case == suspect.attempt.case);
-        if !is_listed && !self.is_server_gone() {
+        if !is_listed && !was_gone {
             self.suspects.push(suspect);
         }
     }
 
-    /// Updates the state of the outage from one exchange. Returns an attempt that ran alone, once it is certain that the server
-    /// did not survive it, and then forgets all suspects.
-    pub(super) fn observe(&mut self, exchange: &Exchange<'_>) -> Option<Suspect> {
+    /// Updates the state of the outage from one exchange, which completed at the event `ended`. Returns an attempt that ran
+    /// alone, once it is certain that the server did not survive it, and then forgets all suspects.
+    pub(super) fn observe(&mut self, exchange: &Exchange<'_>, ended: u64) -> Option<Suspect> {
         if exchange.is_answered() || !exchange.is_calm {
             self.suspects.retain(|suspect| exchange.is_calm && !suspect.is_cleared_by(exchange));
             self.is_refusing = false;
@@ -66,8 +71,14 @@ impl Outage {
         }
 
         let is_closed = exchange.has_lost_connection() || exchange.error == Some("connection-closed");
-        self.lost_probes += u32::from(is_closed && *exchange.role == Role::Upkeep);
-        self.is_refusing |= exchange.error == Some("connection-refused");
+        let is_lost_probe = is_closed && *exchange.role == Role::Upkeep;
+        let is_refused = exchange.error == Some("connection-refused");
+        if (is_lost_probe || is_refused) && !self.is_server_gone() {
+            self.known_by = self.known_by.max(ended);
+        }
+
+        self.lost_probes += u32::from(is_lost_probe);
+        self.is_refusing |= is_refused;
         if !self.is_server_gone() {
             return None;
         }

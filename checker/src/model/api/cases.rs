@@ -93,14 +93,9 @@ fn replay(history: &History<'_>, summary: &mut Summary) -> Result<(Ledger, Manif
         let outcome = summary.outcome(operation);
         let error = operation.completion.and_then(Event::error_name);
         let is_calm = is_calm(operation, summary.faults);
-        let verdict = ledger.observe(&Exchange {
-            op,
-            request: &request,
-            role: &role,
-            outcome: &outcome,
-            error,
-            is_calm,
-        });
+        let exchange = Exchange { op, request: &request, role: &role, outcome: &outcome, error, is_calm };
+        let ended = operation.completion.map_or(op, |completion| completion.index);
+        let verdict = ledger.observe_ended(&exchange, ended);
 
         summary.count(&request, &outcome, &verdict);
         summary.shrinking_requests +=
