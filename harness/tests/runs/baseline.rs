@@ -236,7 +236,9 @@ fn a_lost_server_leaves_suspects_which_the_next_update_runs_alone() {
     let directory = tempfile::tempdir().unwrap();
     let here = directory.path();
     let store = Store::start(&["--nodes", "1"]);
-    let (mut relay, port) = start_relay(include_str!("../support/crashing_relay.py"), &store, &[]);
+    // The run keeps connecting after the relay has died, so no other test may get its port.
+    let reserved = reserve_address().port().to_string();
+    let (mut relay, port) = start_relay(include_str!("../support/crashing_relay.py"), &store, &[&reserved]);
 
     let test = format!(
         "test --endpoint http://127.0.0.1:{port} --workload api --time 5m --max-requests 1200 {SEED} {FLOORS}"

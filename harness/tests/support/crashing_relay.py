@@ -1,4 +1,7 @@
-"""Relays connections to the port in its argument, prints its own port, and dies at the first `list_append`."""
+"""Relays connections to the port in its argument, prints its own port, and dies at the first `list_append`.
+
+A second argument is the port to listen on.
+"""
 
 import os
 import socket
@@ -13,7 +16,8 @@ def pump(source, sink):
         sink.sendall(data)
 
 
-listener = socket.create_server(("127.0.0.1", 0))
+own_port = int(sys.argv[2]) if len(sys.argv) > 2 else 0
+listener = socket.create_server(("127.0.0.1", own_port))
 listener.settimeout(300)
 print(listener.getsockname()[1], flush=True)
 while True:
