@@ -55,7 +55,7 @@ pub(super) fn of_docker_room(folder: &Path) -> Option<String> {
     full_disk(folder).map(|full| format!("{full}; free some space there"))
 }
 
-/// A sentence that says so if the disk of `folder` has less than `ROOM` bytes free.
+/// Describes the disk of `folder` if it has less than `ROOM` bytes free.
 fn full_disk(folder: &Path) -> Option<String> {
     let disk = statvfs(folder).ok()?;
     // The widths of these numbers depend on the system.

@@ -174,7 +174,7 @@ impl Stack {
         }
     }
 
-    /// A sentence that says so if the engine does not respond, or the helper has stopped.
+    /// The reason for the verdict if the engine does not respond or the helper has stopped. `None` if both work.
     pub(super) async fn why_agents_are_lost(&self) -> Option<String> {
         let helper = helper_name(&self.name);
         match docker("ps --quiet").args([format!("--filter=name={helper}")]).words().await {
@@ -185,7 +185,7 @@ impl Stack {
         }
     }
 
-    /// An event for each service that is no node, and has exited with an error since the stack became healthy. It also
+    /// An event for each service that is not a node, and has exited with an error since the stack became healthy. It also
     /// saves their logs. Empty if the engine does not respond, which `why_agents_are_lost` reports.
     pub(super) async fn failed_services(&self, file: &ClusterFile, clock: RunClock) -> Vec<NodeEvent> {
         let Some(started) = self.started.get() else { return Vec::new() };

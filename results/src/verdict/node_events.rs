@@ -163,7 +163,7 @@ pub enum NodeEvent {
     AgentsLost {
         reason: String,
     },
-    /// A service of a Compose stack that is no node exited with an error. The user's own stack might have restarted it.
+    /// A service of a Compose stack, other than a node, exited with an error. The user's own stack might have restarted it.
     ServiceFailure {
         at: Time,
         reason: String,

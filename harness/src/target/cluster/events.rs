@@ -125,7 +125,7 @@ impl OwnCluster {
         events
     }
 
-    /// Events for the services of a stack that are no nodes, and have failed. Empty without a stack.
+    /// Events for the services of a stack that are not nodes, and have failed. Empty without a stack.
     pub(crate) async fn failed_services(&self, clock: RunClock, interrupt: &Interrupt) -> Vec<NodeEvent> {
         let Some(stack) = &self.nodes.stack else { return Vec::new() };
         let failures = stack.failed_services(&self.nodes.file, clock);
