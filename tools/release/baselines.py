@@ -12,6 +12,8 @@ from store_data import running
 
 # These strike every time.
 BUGS = ["--bug=update-reads-own-writes", "--bug=parentheses-ignored"]
+# A short run by itself reaches no case that shows them.
+FAILING_CASES = "--case connective/or-in-and/*/put/expression"
 LIMITS = f"--time 5m --timeout 30s {FLOORS}"
 UPDATE = "--baseline baseline.json --baseline-update"
 
@@ -62,10 +64,10 @@ def record_baselines(binary: Path, out: Path) -> None:
         record_crash(binary, out, store.port)
 
         target = f"--endpoint http://127.0.0.1:{store.port} {LIMITS} --max-requests 1200"
-        expect(0, binary, out, f"test {target} --workload api {UPDATE}")
+        expect(0, binary, out, f"test {target} --workload api {FAILING_CASES} {UPDATE}")
         add_note(out / "baseline.json")
         expect(0, binary, out, f"test {target} --workload scan {UPDATE}")
-        expect(1, binary, out, f"audit {target} --only api")
+        expect(1, binary, out, f"audit {target} --only api {FAILING_CASES}")
         keep_latest(out, out / "audit")
 
     shutil.copy(TESTS / "runs/applications/programs.py", out)

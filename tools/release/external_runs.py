@@ -39,6 +39,15 @@ maintenance.touch = { run = "touch {{ node }}.touched", every = "200ms" }
 ports = ["client"]
 run = "exec python3 journal_server.py {{ data }} {{ port.client }} early-ack"
 """
+# The fault ends the server, and the loop restarts it.
+SUPERVISED = """\
+client = "exec python3 mmap_client.py"
+faults.it = { begin = "kill $(cat {{ data }}/owner); touch active", end = "rm -f active", proof = "test -e active" }
+
+[nodes.n1]
+ports = ["client"]
+run = "while true; do python3 journal_server.py {{ data }} {{ port.client }} durable; done"
+"""
 CUSTOM_FAULT = {"main_start_ns": 0, "faults": [{"fault": "custom", "detail": {"name": "it"}, "planned": [3 * 10**8, 13 * 10**8]}]}
 BEFORE_SYNC = {"crash_point": {"moment": "before", "call": "sync", "path": "journal-*"}, "wait_ms": 60_000}
 CRASH_POINTS = {"scenarios": [{"name": "before-sync", "repeat": 3, "steps": [{"inject": "power-loss", "detail": BEFORE_SYNC}]}]}
@@ -48,6 +57,7 @@ CLUSTER_RUNS = {
     "external-leader-only": (LEADER_ONLY, CUSTOM_FAULT, "--keys 4 --time 3s", None),
     "external-one-endpoint+stale": (ONE_ENDPOINT, CUSTOM_FAULT, "--keys 4 --time 2s --promise eventual", "diverged"),
     "external-crash-points+early-ack": (EARLY_ACK, CRASH_POINTS, "--keys 4 --workload set --recovery 60s", "lost-element"),
+    "external-supervised": (SUPERVISED, CUSTOM_FAULT, "--keys 4 --workload set --time 4s --recovery 60s", None),
 }
 
 
@@ -77,10 +87,17 @@ def record_cluster_runs(binary: Path, out: Path) -> None:
             shutil.copy(work / "cluster.toml", out / name)
 
 
+def record_serializable_run(binary: Path, out: Path) -> None:
+    """Record transactions under a level without real time."""
+    with tempfile.TemporaryDirectory() as work, socket.create_server(("127.0.0.1", 0)) as listener:
+        options = f"--endpoint files://127.0.0.1:{listener.getsockname()[1]} --faults none --workload list-append --time 2s"
+        record(binary, Path(work), out / "external-serializable", None, options, "--client", "python3 file_client.py .")
+
+
 def record_eventual_run(binary: Path, out: Path) -> None:
     """Record a loss that only the real-time order of writes proves: the client drops some overwrites, and returns no versions."""
     with tempfile.TemporaryDirectory() as work, socket.create_server(("127.0.0.1", 0)) as listener:
         endpoint = f"files://127.0.0.1:{listener.getsockname()[1]}"
-        options = f"--endpoint {endpoint} --faults none --keys 16 --key-popularity uniform --time 6s --promise eventual"
+        options = f"--endpoint {endpoint} --faults none --keys 16 --key-popularity uniform --time 6s --promise eventual --ordered-writes"
         client = ["--client", "python3 file_client.py . lie"]
         record(binary, Path(work), out / "external-eventual+lie", "lost-write", options, *client)

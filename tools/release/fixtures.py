@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Record the compatibility fixtures of a release, using that release's binary.
 
-    tools/release/fixtures.py COMMIT BINARY [interface] [runs] [data] [archive] [app] [baselines] [plans] [journal]
+    tools/release/fixtures.py COMMIT BINARY [runs] [data] [archive] [app] [baselines] [plans] [journal]
 
 Writes harness/tests/releases/fixtures/COMMIT/, which the tests beside it read. Needs tar, zstd and FUSE.
 """
@@ -15,17 +15,15 @@ import subprocess
 import sys
 import tempfile
 from pathlib import Path
-from typing import Any
 
 from baselines import record_baselines
-from external_runs import record_cluster_runs, record_eventual_run
+from external_runs import record_cluster_runs, record_eventual_run, record_serializable_run
 from faults import record_journal, record_plans
 from recording import APP_OPTIONS, APPLICATION, JUNIT_OPTIONS, ROOT, SUITE, TESTS, expect, growler, keep_latest
 from store_archive import record_archive
 from store_data import record_data
 
 FIXTURES = TESTS / "releases/fixtures"
-LISTS = ["workloads", "faults", "recipes", "models", "promises", "anomalies", "bugs", "settings", "formats", "deviations"]
 SMALL = {
     "--time": "2s",
     "--rate": "100",
@@ -38,6 +36,7 @@ SMALL = {
 }
 CONTENDED = {"--concurrency": "16", "--rate": "400", "--time": "3s"}
 PARTITIONED = {"--faults": "partition", "--time": "10s", "--rate": "30"}
+SCENARIOS = {"--workload": "register", "--plan": "scenarios", "--faults": "partition,kill", "--time": "20s", "--rate": "30"}
 QUORUM = {"--store": "quorum", "--nodes": "3"}
 NO_REPAIR = "anti-entropy=off read-repair=off"
 SESSIONS = {
@@ -100,17 +99,6 @@ def commands(binary: Path, command: str = "") -> dict[str, list[str]]:
     return found
 
 
-def lists(binary: Path) -> dict[str, Any]:
-    """The names and JSON fields of each `growler list` that the release has."""
-    found = {}
-    for what in LISTS:
-        output = growler(binary, "list", what, "--json")
-        if output.returncode == 0:
-            rows = json.loads(output.stdout)
-            found[what] = {"names": [row["name"] for row in rows], "fields": sorted({f for row in rows for f in row})}
-    return found
-
-
 def record_run(binary: Path, options: dict[str, str], target: Path, *more: str) -> None:
     """Record one run, which must fail if its name is WORKLOAD+BUG.
 
@@ -148,6 +136,8 @@ def record_runs(binary: Path, out: Path) -> None:
     if "--maintenance=" in flags:
         record_cluster_runs(binary, out)
         record_eventual_run(binary, out)
+        record_serializable_run(binary, out)
+        record_run(binary, small | SCENARIOS, out / "register-scenarios")
 
 
 def record_external_runs(binary: Path, out: Path) -> None:
@@ -199,17 +189,13 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("commit")
     parser.add_argument("binary", type=Path)
-    parser.add_argument("parts", nargs="*", default=["interface", *RECORDERS])
+    parser.add_argument("parts", nargs="*", default=list(RECORDERS))
     arguments = parser.parse_args()
     binary, out = arguments.binary.resolve(), FIXTURES / arguments.commit
-    if unknown := set(arguments.parts) - {"interface", *RECORDERS}:
+    if unknown := set(arguments.parts) - set(RECORDERS):
         parser.error(f"unknown part: {', '.join(unknown)}")
     out.mkdir(parents=True, exist_ok=True)
     for part in arguments.parts:
-        if part == "interface":
-            interface = {"commands": commands(binary), "lists": lists(binary)}
-            (out / "interface.json").write_text(json.dumps(interface, indent=1) + "\n")
-            continue
         if part == "archive" and "--archive=" not in commands(binary, "store")["store"]:
             continue
         if part == "baselines" and "--baseline=" not in commands(binary, "test")["test"]:

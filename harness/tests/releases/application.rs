@@ -1,17 +1,11 @@
 //! The results of `growler app` from each release that has the command.
 
-use crate::support::fixture::{path, releases, unpack};
+use crate::support::fixture::{releases_with, unpack};
 use crate::support::{code, growler, json, stdout};
-
-fn has_app(release: &str) -> bool {
-    json(&path(release, "interface.json"))["commands"]["app"].is_array()
-}
 
 #[test]
 fn a_stored_finding_is_reported_and_replays() {
-    let releases = Vec::from_iter(releases().into_iter().filter(|release| has_app(release)));
-    assert!(!releases.is_empty());
-    for release in releases {
+    for release in releases_with("app.tar.zst") {
         let project = unpack(&release, "app");
 
         let reported = growler(&["report", "results"]).current_dir(&project).output().unwrap();

@@ -6,7 +6,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 use serde_json::{Value, json};
 
-use crate::support::fixture::{path, releases, unpack};
+use crate::support::fixture::{releases_with, unpack};
 use crate::support::store::Store;
 use crate::support::{eventually, json};
 
@@ -48,11 +48,7 @@ fn restores_the_recorded_items(store: &Store, restore: &Value) {
 #[test]
 fn backups_and_past_times_are_restored() {
     let mut operations = BTreeSet::new();
-    for release in releases() {
-        let flags = &json(&path(&release, "interface.json"))["commands"]["store"];
-        if !flags.as_array().unwrap().contains(&json!("--archive=")) {
-            continue;
-        }
+    for release in releases_with("archive.tar.zst") {
         let fixture = unpack(&release, "archive");
         let recorded = json(&fixture.path().join("restores.json"));
         let [archive, page] = ["archive", "clock"].map(|name| fixture.path().join(name));

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use cargo_metadata::semver::Version;
 use serde_json::Value;
 
-use crate::support::fixture::{path, releases, unpack};
+use crate::support::fixture::{path, releases, releases_with, unpack};
 use crate::support::{json, run, stderr};
 
 fn strings(array: &Value) -> impl Iterator<Item = &str> {
@@ -29,7 +29,7 @@ fn accepts(command: &str, flag: &str) -> bool {
 fn released_commands_and_flags_are_accepted() {
     // Releases share most of their flags, and each question starts a process.
     let mut asked = BTreeSet::new();
-    for release in releases() {
+    for release in releases_with("interface.json") {
         let interface = json(&path(&release, "interface.json"));
         assert!(strings(&interface["commands"]["store node"]).any(|flag| flag == "--data="));
         for (command, flags) in interface["commands"].as_object().unwrap() {
@@ -65,7 +65,7 @@ fn a_removed_or_changed_flag_would_be_noticed() {
 #[test]
 fn released_names_and_fields_are_listed() {
     let mut missing = Vec::new();
-    for release in releases() {
+    for release in releases_with("interface.json") {
         for (list, released) in json(&path(&release, "interface.json"))["lists"].as_object().unwrap() {
             let rows: Vec<Value> = serde_json::from_slice(&run(&["list", list, "--json"]).stdout).unwrap();
             let names =
