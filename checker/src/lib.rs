@@ -29,6 +29,7 @@ mod api;
 mod collections;
 mod compat;
 pub mod convergence;
+pub mod durability;
 #[doc(hidden)]
 pub mod dynamodb;
 mod evaluation;

@@ -7,6 +7,7 @@ mod banks;
 mod blindness;
 mod causes;
 mod copies;
+mod durability;
 mod dynamodb;
 mod endings;
 mod eventual;

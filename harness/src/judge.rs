@@ -26,7 +26,7 @@ mod whole_history;
 
 pub(crate) use checks::{Checks, LINEARIZABLE};
 pub(crate) use loaded::{Loaded, reading_progress};
-pub(crate) use terms::{recorded_terms, terms};
+pub(crate) use terms::{durability, recorded_terms, terms};
 pub(crate) use time_budget::Pace;
 pub(crate) use verdict::Checked;
 pub(crate) use whole_history::needs_whole_history;

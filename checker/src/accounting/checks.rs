@@ -153,6 +153,13 @@ static CHECKS: &[Descriptor] = &[
         ),
         ..ORDINARY
     },
+    Descriptor {
+        name: "durability",
+        source: RuleSource::Requirement(
+            "Under every consistency model, a run's final reads must show each acknowledged write that nothing replaced.",
+        ),
+        ..PER_KEY
+    },
     Descriptor { name: "final-sum", ..PER_KEY },
     Descriptor {
         name: "global-table",

@@ -169,10 +169,14 @@ impl<'h> QuietPeriods<'h> {
         let is_late = read.is_marked_final() || self.is_settled(read, written_ns);
         // A replica may have had no way to catch up before the heal.
         let quiet_since_ns = written_ns.max(self.healed_before(read.call));
+        let quiet_ns = read.start_ns().saturating_sub(quiet_since_ns);
+        let is_during_fault = self.fault_during(read).is_some();
+        let is_catching_up = quiet_since_ns > written_ns && Duration::from_nanos(quiet_ns) < self.settle;
         Delay {
-            is_settled: is_late && self.fault_during(read).is_none(),
+            is_settled: is_late && !is_during_fault,
+            may_be_cut_off: !read.is_marked_final() && (is_during_fault || is_catching_up),
             since_write_ns: read.start_ns().saturating_sub(written_ns),
-            quiet_ns: read.start_ns().saturating_sub(quiet_since_ns),
+            quiet_ns,
         }
     }
 
@@ -251,7 +255,7 @@ impl Round {
 }
 
 /// Keeps each reader's last read, and any of its earlier reads that overlap the last one.
-fn last_of_each_reader<'o, 'h>(mut reads: Vec<&'o Operation<'h>>) -> Vec<&'o Operation<'h>> {
+pub(crate) fn last_of_each_reader<'o, 'h>(mut reads: Vec<&'o Operation<'h>>) -> Vec<&'o Operation<'h>> {
     let mut last_calls = BTreeMap::new();
     last_calls.extend(reads.iter().map(|read| (Reader::of(read), read.call)));
     reads.retain(|read| read.ret > Some(last_calls[&Reader::of(read)]));

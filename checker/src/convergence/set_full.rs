@@ -413,6 +413,7 @@ impl<'h> Object<'h> {
                             seconds(lag_ns)
                         )
                     }
+                    Fate::CutOff => "a fault may have cut its node off".to_owned(),
                     Fate::Either { .. } => "it began too soon to tell lag from a loss".to_owned(),
                     Fate::Stale | Fate::Lost => return None,
                 }

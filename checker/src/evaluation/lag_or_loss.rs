@@ -12,7 +12,7 @@ use crate::convergence::final_reads::{QuietPeriods, SETTLE};
 use crate::finding::absence::{Absence, Course, Delay, Fate, fate};
 use crate::finding::class::{is_lag, is_lasting};
 use crate::finding::facts::object::ObjectFacts;
-use crate::finding::{Facts, Finding, Op};
+use crate::finding::{Finding, Op};
 use crate::history::History;
 use crate::promise::requires_current_reads;
 
@@ -33,13 +33,23 @@ pub(super) fn name_by_fate<'h>(history: &History<'h>, setting: Setting<'_, 'h>, 
         let Some(absence) = absence.filter(|absence| absence.course != Course::Recovered) else { continue };
         let Some(delay) = delay_of(&absence, &quiet, setting) else { continue };
         let lag_ns = known_lag_ns.max(absence.lag_ns);
+        let (missed, read) = (Op::Index(absence.missed), Op::Index(absence.last_read));
 
         match fate(absence.course, delay, lag_ns) {
             Fate::Stale | Fate::Lost => {}
             Fate::Either { is_within_lag: false } if is_lasting(finding.name()) && !is_lag(finding) => {
                 finding.also_fits.push(STALE_READ.to_owned());
             }
-            Fate::Either { .. } => name_after_lag(finding, &absence, delay, lag_ns.unwrap_or(0)),
+            Fate::Either { .. } => {
+                let (loss, lag_ns) = (Some(name_after_lag(finding)), lag_ns.unwrap_or(0));
+                let delay_ns = delay.since_write_ns;
+                finding.diagnosis =
+                    ObjectFacts::MissedWithinLag { missed, read, delay_ns, lag_ns, loss }.into();
+            }
+            Fate::CutOff => {
+                let loss = name_after_lag(finding);
+                finding.diagnosis = ObjectFacts::MissedUnderFault { missed, read, loss }.into();
+            }
         }
     }
 }
@@ -52,9 +62,8 @@ fn delay_of(absence: &Absence, quiet: &QuietPeriods<'_>, setting: Setting<'_, '_
     of_marked_read.or_else(|| delay(absence.last_read))
 }
 
-/// Renames a finding to `stale-read` and puts the name of the loss first in `also_fits`. Its new diagnosis states how long the
-/// write was missed (`delay`) and the longest lag known from other reads (`lag_ns`).
-fn name_after_lag(finding: &mut Finding, absence: &Absence, delay: Delay, lag_ns: u64) {
+/// Renames a finding to `stale-read`. Returns the name of the loss, which it also puts first in `also_fits`.
+fn name_after_lag(finding: &mut Finding) -> String {
     let name = std::mem::replace(&mut finding.anomaly.kind, STALE_READ.to_owned());
     // The finding may have only a general name, as when no single lost increment explains a counter's value.
     let lasting = [&name].into_iter().chain(&finding.also_fits).find(|name| is_lasting(name));
@@ -62,11 +71,5 @@ fn name_after_lag(finding: &mut Finding, absence: &Absence, delay: Delay, lag_ns
     finding.also_fits.retain(|fitting| fitting != STALE_READ && *fitting != loss);
     finding.also_fits.insert(0, loss.clone());
     finding.general_names.retain(|general| !is_lasting(general));
-    finding.diagnosis = Facts::Object(ObjectFacts::MissedWithinLag {
-        missed: Op::Index(absence.missed),
-        read: Op::Index(absence.last_read),
-        delay_ns: delay.since_write_ns,
-        lag_ns,
-        loss: Some(loss),
-    });
+    loss
 }

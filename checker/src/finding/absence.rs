@@ -11,6 +11,7 @@
 //! | shows again | | stale |
 //! | is missing from a state that never existed, or that a write acted on | | lost |
 //! | | is settled: marked as final, or 5 s after the write and the last heal | lost |
+//! | | is not marked, and began during a fault or within 5 s of its heal | either, named `stale-read` |
 //! | | is within three times the lag of other reads | either, named `stale-read` |
 //! | was read before | is not within half a second of the write or a heal, or no read lags | lost |
 //! | | | either, named after the loss |
@@ -65,6 +66,8 @@ pub(crate) enum Course {
 pub(crate) struct Delay {
     /// Whether every replica had time to apply the write.
     pub(crate) is_settled: bool,
+    /// Whether a fault may have kept the write from the node that was read.
+    pub(crate) may_be_cut_off: bool,
     pub(crate) since_write_ns: u64,
     /// The time since the write or the last heal, whichever is shorter.
     pub(crate) quiet_ns: u64,
@@ -76,6 +79,8 @@ pub(crate) enum Fate {
     /// The reads only lagged.
     Stale,
     Lost,
+    /// The write is lost, or a fault kept it from the node that was read.
+    CutOff,
     /// The history cannot tell whether the write is lost or late. `is_within_lag` is true if other reads lagged about
     /// as long.
     Either {
@@ -93,6 +98,7 @@ pub(crate) fn fate(course: Course, delay: Delay, lag_ns: Option<u64>) -> Fate {
         Course::Recovered => Fate::Stale,
         Course::Bypassed => Fate::Lost,
         _ if delay.is_settled => Fate::Lost,
+        _ if delay.may_be_cut_off => Fate::CutOff,
         Course::Seen if !is_within_lag && !replicas_may_differ => Fate::Lost,
         Course::Seen | Course::Unseen => Fate::Either { is_within_lag },
     }
@@ -189,8 +195,14 @@ mod tests {
         for (row, (course, is_settled, since_write_ms, quiet_ms, lag_ms, expected)) in
             table.into_iter().enumerate()
         {
-            let delay = Delay { is_settled, since_write_ns: since_write_ms * MS, quiet_ns: quiet_ms * MS };
-            assert_eq!(fate(course, delay, lag_ms.map(|ms: u64| ms * MS)), expected, "row {row}");
+            let (since_write_ns, quiet_ns) = (since_write_ms * MS, quiet_ms * MS);
+            let delay = Delay { is_settled, may_be_cut_off: false, since_write_ns, quiet_ns };
+            let lag_ns = lag_ms.map(|ms: u64| ms * MS);
+            assert_eq!(fate(course, delay, lag_ns), expected, "row {row}");
+
+            let is_certain = is_settled || matches!(course, Recovered | Bypassed);
+            let under_fault = fate(course, Delay { may_be_cut_off: true, ..delay }, lag_ns);
+            assert_eq!(under_fault, if is_certain { expected } else { Fate::CutOff }, "row {row}");
         }
     }
 }

@@ -38,8 +38,10 @@ pub(crate) const LAG_OR_LOSS: &str =
 /// If the history cannot tell whether the finding is a loss or only lag, the name that it would have as a loss.
 /// Otherwise None.
 pub(crate) fn unproven_loss(finding: &Finding) -> Option<&str> {
-    if let Facts::Object(ObjectFacts::MissedWithinLag { loss, .. }) = &finding.diagnosis {
-        return loss.as_deref();
+    match &finding.diagnosis {
+        Facts::Object(ObjectFacts::MissedWithinLag { loss, .. }) => return loss.as_deref(),
+        Facts::Object(ObjectFacts::MissedUnderFault { loss, .. }) => return Some(loss),
+        _ => {}
     }
     let lag_fits = finding.also_fits.iter().any(|name| name == STALE_READ);
     (lag_fits && is_lasting(finding.name()) && !is_lag(finding)).then(|| finding.name())

@@ -297,7 +297,7 @@ fn a_lost_disk_excuses_only_an_unacknowledged_element_that_it_may_have_held() {
         (missed(seen(fault(start(), "replace"))), "it was added afterwards"),
         (fault(missed(seen(start())), "replace"), "it was gone before"),
     ] {
-        let result = SetFull::eventual().check(&slowed(history.events(), 1_000), &Budget::default());
+        let result = SetFull::eventual().check(&slowed(history.events(), 6_000), &Budget::default());
         assert_eq!(count(&result, "lost-element"), 1, "{why}");
     }
 }

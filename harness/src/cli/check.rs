@@ -39,7 +39,7 @@ use tracing::info;
 
 use crate::error::{Blame, CommandError};
 use crate::judge::model_command::{self, ModelCommand};
-use crate::judge::{Checked, Checks, Loaded, reading_progress, recorded_terms};
+use crate::judge::{Checked, Checks, Loaded, durability, reading_progress, recorded_terms};
 use crate::linked::{self, model::CustomModel};
 use crate::memory::{MemoryLimit, suit_pages_to};
 use crate::spec::{Bounds, What, check_anomalies};
@@ -281,12 +281,13 @@ impl CheckCommand {
         // Choose the checks: those of the user's own model, or the built-in ones.
         let custom = self.custom_checks(&model, test).usage()?;
         let is_built_in = custom.is_none();
-        let plan = match custom {
+        let mut plan = match custom {
             Some(checks) => {
                 linked::model::plan(&model, checks, history, promise, self.initial.is_some()).usage()?
             }
             None => Plan::new(history, &options).usage()?,
         };
+        plan.checks.extend(test.and_then(|test| durability(test, &model, promise)));
         let mut remarks = Vec::new();
         if test.is_some_and(|test| !test.has_external_client())
             && loaded.recording.outcomes.counts().ok > 0

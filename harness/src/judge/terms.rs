@@ -5,11 +5,17 @@
 //! recorded run gets the same verdict again. `check` reads both from `test.json`, and its own options take precedence.
 
 use growler_checker::convergence::availability::Floor;
+use growler_checker::durability::{Durability, FinalPhase};
 use growler_checker::history::Rules;
 use growler_checker::promise::{EVENTUAL, Terms};
+use growler_checker::verdict::Check;
+use growler_results::internal::PhaseKind;
 use growler_results::test_file::TestFile;
 
-use crate::spec::{Bounds, Endpoints, Target, TestSpec, write_order};
+use crate::spec::{Arguments, Bounds, Endpoints, Target, TestSpec, duration, write_order};
+
+/// The option that bounds how long the final reads may lag.
+const RECOVERY: &str = "recovery";
 
 /// The terms of a run.
 pub(crate) fn terms(spec: &TestSpec) -> Terms {
@@ -48,6 +54,16 @@ pub(crate) fn recorded_terms(
     Terms { floor: floor.map(|floor| Floor { nodes: 1, ..floor }), ..terms }
 }
 
+/// The check of a run's final reads, if it made any and its consistency model needs that check.
+pub(crate) fn durability(test: &TestFile, model: &str, promise: &str) -> Option<Box<dyn Check>> {
+    let phase = FinalPhase {
+        from_ns: PhaseKind::FinalReads.find(&test.timings)?.start_ns,
+        wait: duration(test.options.get(RECOVERY)?.as_str()?).ok()?,
+        is_bound: Arguments::recorded(test).is_ok_and(|given| given.has(RECOVERY)),
+    };
+    Some(Box::new(Durability::of(model, promise, phase)?))
+}
+
 #[cfg(test)]
 mod tests {
     use std::time::Duration;
@@ -55,7 +71,6 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::spec::Arguments;
 
     #[test]
     fn a_recorded_run_keeps_its_bounds_and_an_option_goes_before_them() {

@@ -239,7 +239,8 @@ impl Ending {
         let history: &'static History<'static> = self.loaded.history;
         let model = spec.workload.model;
         let promise = spec.promise.clone();
-        let checks = self.context.checks.as_ref()?(&promise);
+        let mut checks = self.context.checks.as_ref()?(&promise);
+        checks.extend(crate::judge::durability(&self.run.test, model, &promise));
         let strict_indexes = spec.options.bounds.strict_indexes;
         Some(move || Plan::of_checks(model, &promise, checks, history, strict_indexes))
     }

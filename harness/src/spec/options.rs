@@ -322,6 +322,9 @@ pub(crate) struct TestOptions {
     pub(crate) fail_fast: bool,
 
     /// Deadline for serving requests again after faults are healed
+    ///
+    /// Replicas get as long again to show the last writes. Under a consistency model without real time, lagging for longer is
+    /// a violation only if you set this option.
     #[arg(long, default_value = "10s", value_parser = duration, value_name = "TIME")]
     #[arg(help_heading = VERDICT, hide_short_help = true)]
     pub(crate) recovery: Duration,

@@ -296,3 +296,40 @@ fn stale_final_reads_are_repeated_so_that_lag_is_no_loss() {
         assert!(said.contains("stale-read") && !said.contains("lost-write"), "{said}");
     }
 }
+
+/// Plain `serializable` may order a transaction that only appends after all reads.
+#[test]
+#[ignore = "long"]
+fn dropped_commits_are_lost_also_without_real_time() {
+    let place = Place::new();
+    let (code, said) =
+        place.test(&place.client("drop-appends"), "--workload list-append --time 4s --rate 100");
+    assert!(code == 1 && said.contains("lost-write"), "{said}");
+
+    let run = place.run_directory();
+    assert_eq!(outcome(&["check", run.to_str().unwrap()]).0, 1);
+
+    let copy = place.data.path().join("history.jsonl");
+    std::fs::copy(run.join("history.jsonl"), &copy).unwrap();
+    let (code, said) = outcome(&["check", copy.to_str().unwrap(), "--promise", "serializable"]);
+    assert!(code == 0 && !said.contains("durability"), "{said}");
+}
+
+#[test]
+#[ignore = "long"]
+fn lag_past_the_deadline_is_a_violation_only_if_the_user_set_that() {
+    let program = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/support/lagging_client.py");
+    for (lag, deadline, expected) in
+        [(8, "--recovery 2m", "valid"), (600, "", "unknown"), (600, "--recovery 6s", "invalid")]
+    {
+        let place = Place::new();
+        let client = format!("python3 -S {program} {} {lag}", place.data.path().display());
+        let options =
+            format!("--promise sequential --time 1s --rate 40 --concurrency 1 --min-ok 1 {deadline}");
+        let (_, said) = place.test(&client, &options);
+
+        let valid = &json(&place.run_directory().join("results.json"))["checks"]["durability"]["valid"];
+        let found = valid.as_bool().map_or("unknown", |is_valid| if is_valid { "valid" } else { "invalid" });
+        assert_eq!(found, expected, "{said}");
+    }
+}

@@ -73,13 +73,15 @@ print(json.dumps({"type": "ready", "protocol": 2 if habit == "newer" else 1, "fu
 for request in map(json.loads, sys.stdin):
     f, key, number = request["f"], request["key"], request["id"]
     is_load = f not in ("set-up", "tear-down") and "probe" not in json.dumps(request)
-    is_due = is_load and f == "read" and number > 10 and habit not in ("honest", "lie") and not os.path.exists(os.path.join(directory, "done"))
+    is_due = is_load and f == "read" and number > 10 and habit not in ("honest", "lie", "drop-appends") and not os.path.exists(os.path.join(directory, "done"))
     if is_due or habit == "only-garbage" or (habit == "garbage-from-load" and os.path.exists(os.path.join(directory, "done"))):
         open(os.path.join(directory, "done"), "w").close()
         misbehave(request)
         continue
     # A liar acknowledges some writes without applying them, but not those that open the bank's accounts.
     loses = habit == "lie" and is_load and number % 5 == 0 and (f, init["workload"]) != ("write", "bank")
+    if habit == "drop-appends" and is_load and number % 3 == 0:
+        loses = all(step[0] == "append" for step in request["value"])
     fcntl.flock(lock, fcntl.LOCK_EX)
     try:
         response = {"type": "ok", "value": perform(f, key, request["value"], (lambda *_: None) if loses else put)}

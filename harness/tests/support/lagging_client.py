@@ -1,4 +1,4 @@
-"""An external client of registers whose reads lag by two seconds: `lagging_client.py DIRECTORY`."""
+"""An external client of registers whose reads lag: `lagging_client.py DIRECTORY [SECONDS]`, by default two."""
 
 import json
 import sys
@@ -10,7 +10,7 @@ print(json.dumps({"type": "ready", "protocol": 1, "functions": ["read", "write"]
 
 for request in map(json.loads, sys.stdin):
     log = Path(sys.argv[1], request["key"])
-    lag = 0 if "probe" in request["key"] else 2
+    lag = 0 if "probe" in request["key"] else float((sys.argv[2:] or [2])[0])
     with log.open("a") as file:
         if request["f"] == "write":
             file.write(json.dumps([time.monotonic() + lag, request["value"]]) + "\n")

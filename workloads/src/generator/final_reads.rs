@@ -52,11 +52,6 @@ impl FinalReads {
         Self { pending: reads.collect(), ..Self::new(Vec::new()) }
     }
 
-    /// Whether no read is left to send.
-    pub(super) fn is_empty(&self) -> bool {
-        self.reads.is_empty() && self.pending.is_empty()
-    }
-
     /// How many reads of a key there are.
     pub(super) fn of_a_key(nodes: u64) -> u64 {
         nodes.min(SPREAD as u64)

@@ -15,7 +15,7 @@ use crate::finding::facts::eventual::EventualFacts;
 use crate::finding::facts::grant::GrantFacts;
 use crate::finding::facts::isolation::{Edge, IsolationFacts};
 use crate::finding::facts::log::LogFacts;
-use crate::finding::facts::object::ObjectFacts;
+use crate::finding::facts::object::{Lack, ObjectFacts};
 use crate::finding::facts::order::OrderFacts;
 use crate::finding::facts::provenance::ProvenanceFacts;
 use crate::finding::facts::register::{RegisterFacts, Source};
@@ -257,9 +257,13 @@ fn of_object(facts: &ObjectFacts, case: FindingInHistory<'_, '_>) -> Option<Culp
             let [holder, second] = &acknowledged(case, "acquire")[..] else { return None };
             (second.into(), Some(holder.into()))
         }
-        F::OutOfOrderDequeue { .. } | F::NoOrder { .. } | F::Custom { .. } | F::MissedWithinLag { .. } => {
-            return None;
-        }
+        F::NotDurable { read, lack: Lack::Write { write, .. }, .. } => (*read, Some(*write)),
+        F::NotDurable { read, shown_by, .. } => (*read, *shown_by),
+        F::OutOfOrderDequeue { .. }
+        | F::NoOrder { .. }
+        | F::Custom { .. }
+        | F::MissedWithinLag { .. }
+        | F::MissedUnderFault { .. } => return None,
     })
 }
 

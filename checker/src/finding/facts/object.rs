@@ -4,6 +4,7 @@
 //! *proof* is the operations that show the violation.
 
 mod counter;
+mod durability;
 pub(super) mod quoting;
 
 pub use counter::{CounterCause, CounterFault, number};
@@ -82,6 +83,20 @@ facts! {
             #[serde(skip_serializing_if = "Option::is_none")]
             loss: Option<String>,
         },
+        /// A diagnosis: the last read that lacks the `missed` operation began during a fault, or soon after its heal. The finding
+        /// may also be the anomaly `loss`.
+        MissedUnderFault { missed: Op, read: Op, loss: String },
+        /// A node's last final read, `waited_ns` after they began, lacks something that the final read `shown_by` has. If
+        /// `is_bypassed`, lag cannot explain that.
+        NotDurable { read: Op, lack: Lack, shown_by: Option<Op>, is_bypassed: bool, waited_ns: u64 },
+    }
+
+    /// What a final read lacks. `part` is the list, register or account, unless the key names it.
+    enum Lack {
+        /// The `value` of a `write`. The read `found` an older value, or the element of a `later_write`.
+        Write { write: Op, value: Value, part: Option<Value>, found: Option<Value>, later_write: Option<Op> },
+        /// The balance or length that it `found` is not between `least` and `most`.
+        Amount { part: Value, found: Value, least: Value, most: Value },
     }
 
     /// A read that does not show a write. `value` is the element or the value written, and `register` is set if a
@@ -204,6 +219,12 @@ impl ObjectFacts {
         }
         if let Self::MissedWithinLag { missed, read, delay_ns, lag_ns, .. } = *self {
             return about_lag(text, missed, read, delay_ns, lag_ns);
+        }
+        if let Self::MissedUnderFault { missed, read, .. } = *self {
+            return about_fault(text, missed, read);
+        }
+        if let Self::NotDurable { read, lack, shown_by, is_bypassed, waited_ns } = self {
+            return durability::explain(text, *read, lack, *shown_by, *is_bypassed, *waited_ns);
         }
         let sentence = self.about_write(text).or_else(|| self.about_counter(text));
         let sentence = sentence.map(|sentence| sentence + &self.rest_of_proof(text, anomaly));
@@ -360,6 +381,15 @@ fn about_lag(text: &Narrator<'_, '_>, missed: Op, read: Op, delay_ns: u64, lag_n
         capitalised(&text.clause(missed)),
         text.clause(read),
         seconds(delay_ns)
+    )
+}
+
+fn about_fault(text: &Narrator<'_, '_>, missed: Op, read: Op) -> String {
+    format!(
+        "{}. Later, {}, which is an earlier state. The read was stale, unless that state is permanent: the last read began \
+         during a fault or soon after it, so its node may have been cut off.",
+        capitalised(&text.clause(missed)),
+        text.clause(read),
     )
 }
 

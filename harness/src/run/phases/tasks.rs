@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use anyhow::Context;
 use futures_util::future::join_all;
+use growler_checker::durability::Durability;
 use growler_nemesis::Nemesis;
 use growler_workloads::workload::{Executor, Mode as ReadMode};
 use tokio::sync::watch;
@@ -148,8 +149,10 @@ impl Run {
         );
         load.require(self.minimums(scene));
         load.confine(self.spec.target.regions());
-        if ReadMode::of(&self.spec.promise) == ReadMode::Strong && self.spec.custom_model().is_none() {
-            load.repeat_stale_finals(&scene.before);
+        if Durability::is_needed(self.spec.workload.model, &self.spec.promise) {
+            load.repeat_stale_finals(&scene.before, self.spec.recovery);
+        } else if ReadMode::of(&self.spec.promise) == ReadMode::Strong && self.spec.custom_model().is_none() {
+            load.repeat_stale_finals(&scene.before, Duration::ZERO);
         }
         let feed = control.feed();
         if let Some(feed) = &feed {

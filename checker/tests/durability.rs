@@ -1,0 +1,306 @@
+//! What a run's final reads must show under consistency models without real time, and which reads can show a loss.
+
+use std::time::Duration;
+
+use growler_checker::durability::{Durability, FinalPhase};
+use growler_checker::history::{Event, History};
+use growler_checker::verdict::{Budget, Check, Validity};
+use growler_checker::{Options, evaluate};
+use itertools::Itertools;
+use rand::rngs::ChaCha8Rng;
+use rand::{RngExt, SeedableRng};
+use serde_json::{Value, json};
+
+const SECOND: u64 = 1_000_000_000;
+/// When the final reads begin, and when their deadline is.
+const FINAL: u64 = 100;
+const DEADLINE: u64 = 110;
+
+/// A history of operations that do not overlap.
+#[derive(Default, Clone)]
+struct Story(Vec<Value>);
+
+impl Story {
+    fn op(mut self, second: u64, node: &str, f: &str, outcome: &str, value: &Value) -> Self {
+        let argument = match value.as_array().filter(|_| f == "txn") {
+            Some(steps) => {
+                steps.iter().map(|s| if s[0] == "r" { json!(["r", s[1], null]) } else { s.clone() }).collect()
+            }
+            None if f == "read" => Value::Null,
+            None => value.clone(),
+        };
+        let client = if node == "n1" { 1 } else { 2 };
+        let process = self.0.len();
+        for (kind, value) in
+            [("invoke", &argument), (outcome, if outcome == "ok" { value } else { &argument })]
+        {
+            let time = second * SECOND + self.0.len() as u64;
+            self.0.push(json!({"process": process, "client": client, "type": kind, "f": f, "value": value, "node": node, "time": time}));
+        }
+        self
+    }
+
+    fn ok(self, second: u64, node: &str, f: &str, value: &Value) -> Self {
+        self.op(second, node, f, "ok", value)
+    }
+
+    fn fault(mut self, second: u64, f: &str) -> Self {
+        self.0.push(
+            json!({"process": "nemesis", "type": "info", "f": f, "value": null, "time": second * SECOND}),
+        );
+        self
+    }
+
+    fn events(&self) -> Vec<Event> {
+        let mut events: Vec<Event> =
+            self.0.iter().map(|event| serde_json::from_str(&event.to_string()).unwrap()).collect();
+        events.iter_mut().zip(0..).for_each(|(event, index)| event.index = index);
+        events
+    }
+
+    /// The name of the first anomaly, `unknown` or `valid`.
+    fn outcome(&self, model: &str, promise: &str, is_bound: bool) -> String {
+        let phase =
+            FinalPhase { from_ns: FINAL * SECOND, wait: Duration::from_secs(DEADLINE - FINAL), is_bound };
+        let events = self.events();
+        let check = Durability::of(model, promise, phase).unwrap();
+        let result = check.judge(&History::new(&events).unwrap(), &Budget::default());
+        match result.valid {
+            Validity::Invalid => result.anomalies[0].kind.clone(),
+            Validity::Unknown => "unknown".to_owned(),
+            Validity::Valid => "valid".to_owned(),
+        }
+    }
+}
+
+fn append(element: u64) -> Value {
+    json!([["append", "x", element]])
+}
+
+fn read_of(value: &Value) -> Value {
+    json!([["r", "x", value]])
+}
+
+fn transfer(amount: i64) -> Value {
+    json!({"from": "a", "to": "b", "amount": amount})
+}
+
+fn balances(moved: i64) -> Value {
+    json!({"a": 100 - moved, "b": 100 + moved})
+}
+
+fn bank() -> Story {
+    let open =
+        |story: Story, account| story.ok(0, "n1", "open", &json!({"account": account, "balance": 100}));
+    ["a", "b"].into_iter().fold(Story::default(), open)
+}
+
+#[test]
+fn a_gap_is_a_violation_only_if_lag_cannot_explain_it_or_the_user_set_the_deadline() {
+    let lists = Story::default().ok(1, "n1", "txn", &append(1)).ok(2, "n1", "txn", &append(2));
+    let bank = bank().ok(1, "n1", "transfer", &transfer(5)).ok(2, "n1", "transfer", &transfer(-2));
+    // Each has the current state, an old one, and one that lacks only the first write.
+    let models = [
+        ("list-append", lists, "txn", [json!([1, 2]), json!([1]), json!([2])].map(|list| read_of(&list))),
+        ("bank", bank, "read", [3, 5, -2].map(balances)),
+    ];
+    let (current, old, bypassed) = (0, 1, 2);
+    // The states of n1 and n2, when they are read, and the outcomes without and with a deadline of the user's.
+    let table = [
+        ([current, current], FINAL, "valid", "valid"),
+        ([current, old], DEADLINE, "unknown", "diverged"),
+        ([current, bypassed], DEADLINE, "unknown", "diverged"),
+        ([old, old], DEADLINE, "unknown", "lost-write"),
+        ([bypassed, bypassed], DEADLINE, "lost-write", "lost-write"),
+        ([bypassed, bypassed], DEADLINE - 1, "unknown", "unknown"),
+    ];
+
+    for (model, writes, f, states) in models {
+        for ([n1, n2], second, by_default, if_bound) in table {
+            // An earlier read does not count, however wrong it is.
+            let story = writes.clone().ok(FINAL, "n2", f, &states[bypassed]);
+            let story = story.ok(second, "n1", f, &states[n1]).ok(second, "n2", f, &states[n2]);
+            let outcomes = [false, true].map(|is_bound| story.outcome(model, "serializable", is_bound));
+            assert_eq!(outcomes, [by_default, if_bound], "{model}: {n1} and {n2} at {second}");
+        }
+    }
+}
+
+#[test]
+fn an_abbreviated_list_must_be_long_enough() {
+    let writes = Story::default().ok(1, "n1", "txn", &append(1)).ok(2, "n1", "txn", &append(2));
+    for (length, outcome) in [(2, "valid"), (1, "lost-write")] {
+        let story =
+            writes.clone().ok(DEADLINE, "n1", "txn", &read_of(&json!({"length": length, "last": [2]})));
+        assert_eq!(story.outcome("list-append", "serializable", true), outcome);
+    }
+}
+
+#[test]
+fn a_register_may_end_with_any_write_that_nothing_had_to_follow() {
+    let write = |story: Story, node, value: Value| story.ok(1, node, "write", &value);
+    let first = || write(Story::default(), "n1", json!(1));
+    for (story, last, outcome) in [
+        (first(), Value::Null, "lost-write"),
+        (write(first(), "n2", Value::Null), Value::Null, "valid"),
+        (write(first(), "n2", json!(2)), json!(1), "valid"),
+        (write(first(), "n1", json!(2)), json!(1), "lost-write"),
+        (write(first().ok(1, "n2", "read", &json!(1)), "n2", json!(2)), json!(1), "lost-write"),
+        (first().ok(1, "n2", "cas", &json!([1, 2])), json!(1), "lost-write"),
+        (first().op(1, "n1", "write", "info", &json!(2)), json!(1), "valid"),
+    ] {
+        let story = story.ok(DEADLINE, "n1", "read", &last);
+        assert_eq!(story.outcome("cas-register", "sequential", true), outcome, "{:?}", story.0);
+    }
+}
+
+/// One write of a random history. `read` is what a transaction on a register saw first.
+struct Write {
+    number: i64,
+    outcome: &'static str,
+    read: Option<i64>,
+}
+
+/// Whether the acknowledged writes and some of the indeterminate ones have an order that `explains` accepts.
+fn has_order(writes: &[Write], explains: impl Fn(&[&Write]) -> bool) -> bool {
+    let subsets = writes.iter().filter(|write| write.outcome == "info").powerset();
+    subsets.into_iter().any(|mut applied| {
+        applied.extend(writes.iter().filter(|write| write.outcome == "ok"));
+        applied.iter().copied().permutations(applied.len()).any(|order| explains(&order))
+    })
+}
+
+/// The server drops some acknowledged writes. The oracle looks for a serial order that ends with the final read.
+#[test]
+fn the_check_agrees_with_a_search_for_an_order() {
+    let mut outcomes = [0; 2];
+    for seed in 0..1_500 {
+        let mut rng = ChaCha8Rng::seed_from_u64(seed);
+        let (mut writes, mut applied) = (Vec::new(), Vec::<i64>::new());
+        for number in [1, 2, 4, 8] {
+            let outcome = ["ok", "ok", "ok", "info", "fail"][rng.random_range(0..5)];
+            writes.push(Write { number, outcome, read: applied.last().copied() });
+            applied.extend((outcome != "fail" && rng.random_bool(0.8)).then_some(number));
+        }
+        let is_certain = writes.iter().all(|write| write.outcome != "info");
+        let story = |first: Story, f, value: &dyn Fn(&Write) -> Value| {
+            writes.iter().fold(first, |story, write| story.op(1, "n1", f, write.outcome, &value(write)))
+        };
+        let is_valid = |story: Story, model, f, last: Value| {
+            story.ok(DEADLINE, "n1", f, &last).outcome(model, "serializable", true) == "valid"
+        };
+
+        let lists = story(Story::default(), "txn", &|write| json!([["append", "x", write.number]]));
+        let expected =
+            has_order(&writes, |order| order.iter().map(|write| write.number).eq(applied.iter().copied()));
+        assert_eq!(is_valid(lists, "list-append", "txn", read_of(&json!(applied))), expected, "seed {seed}");
+        outcomes[usize::from(expected)] += 1;
+
+        // An indeterminate write can hide a lost one from the other two checks, but never causes a finding.
+        let moved = applied.iter().sum();
+        let found = is_valid(
+            story(bank(), "transfer", &|write| transfer(write.number)),
+            "bank",
+            "read",
+            balances(moved),
+        );
+        assert!(found == expected || (found && !is_certain), "seed {seed}");
+
+        let is_chain = |order: &[&Write]| {
+            let before = std::iter::once(None).chain(order.iter().map(|write| Some(write.number)));
+            order.iter().zip(before).all(|(write, before)| write.outcome != "ok" || write.read == before)
+        };
+        let last = applied.last().copied();
+        let expected =
+            has_order(&writes, |order| is_chain(order) && order.last().map(|write| write.number) == last);
+        let registers = story(Story::default(), "txn", &|write| {
+            json!([["r", "x", write.read], ["w", "x", write.number]])
+        });
+        let found = is_valid(registers, "rw-register", "txn", read_of(&json!(last)));
+        // A history without any order is left to the check `isolation`.
+        assert!(
+            found == expected || (found && (!is_certain || !has_order(&writes, is_chain))),
+            "seed {seed}"
+        );
+    }
+    assert!(outcomes.iter().all(|count| *count > 300), "{outcomes:?}");
+}
+
+#[test]
+fn only_a_model_without_real_time_needs_the_check() {
+    for (model, promise, is_needed) in [
+        ("list-append", "serializable", true),
+        ("rw-register", "causal", true),
+        ("bank", "conservation", true),
+        ("register", "sequential", true),
+        ("list-append", "strict-serializable", false),
+        ("bank", "dynamodb-region", false),
+        ("register", "causal", false),
+        ("counter", "bounded", false),
+    ] {
+        assert_eq!(Durability::is_needed(model, promise), is_needed, "{model} under {promise}");
+    }
+}
+
+#[test]
+fn a_read_that_a_fault_may_have_cut_off_proves_no_loss() {
+    let same = |f, [one, two]: [Value; 2], read, states| {
+        (Story::default().ok(1, "n1", f, &one), f, two, read, states)
+    };
+    let numbers = || [json!(1), json!(2)];
+    let lists = || [json!([1]), json!([1, 2])];
+    let write = |old: Value, new| json!([["r", "x", old], ["w", "x", new]]);
+    let models = [
+        ("register", same("write", numbers(), "read", numbers())),
+        ("cas-register", same("cas", [json!([null, 1]), json!([1, 2])], "read", numbers())),
+        ("counter", same("add", numbers(), "read", [json!(1), json!(3)])),
+        ("set", same("add", numbers(), "read", lists())),
+        ("list-append", same("txn", [1, 2].map(append), "txn", lists().map(|list| read_of(&list)))),
+        (
+            "rw-register",
+            same("txn", [write(Value::Null, 1), write(json!(1), 2)], "txn", numbers().map(|n| read_of(&n))),
+        ),
+        (
+            "bank",
+            (
+                bank().ok(1, "n1", "transfer", &transfer(1)),
+                "transfer",
+                transfer(2),
+                "read",
+                [1, 3].map(balances),
+            ),
+        ),
+    ];
+
+    for (model, (first, f, second, read, [old, new])) in models {
+        // The reads through n2 are at 12 s and 18 s.
+        for (heal, is_marked, is_lost) in
+            [(20, false, false), (15, false, false), (4, false, true), (15, true, true)]
+        {
+            let story =
+                first.clone().fault(2, "start-partition").ok(3, "n1", f, &second).ok(3, "n1", read, &new);
+            let mut story =
+                story.ok(12, "n2", read, &old).ok(18, "n2", read, &old).fault(heal, "stop-partition");
+            story.0.sort_by_key(|event| event["time"].as_u64());
+            for event in
+                story.0.iter_mut().filter(|event| is_marked && event["time"].as_u64() >= Some(18 * SECOND))
+            {
+                event["via"] = json!("final");
+            }
+
+            let events = story.events();
+            let mut options = Options::default();
+            options.model = Some(model.to_owned());
+            options.promise = (model == "set").then(|| "linearizable".to_owned());
+            let evaluation = evaluate(&History::new(&events).unwrap(), &options).unwrap();
+
+            let names: Vec<_> = evaluation.findings().map(growler_checker::finding::Finding::name).collect();
+            assert_eq!(
+                names.iter().any(|name| *name != "stale-read"),
+                is_lost,
+                "{model}, heal at {heal}: {names:?}"
+            );
+            assert!(!names.is_empty() && !evaluation.passes(&["stale-read"]), "{model}, heal at {heal}");
+        }
+    }
+}
