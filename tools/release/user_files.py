@@ -31,8 +31,20 @@ DIRECTORIES = {files.parent.name: files for files in sorted(ROOT.glob("harness/t
 UNSHARE = ["unshare", "--user", "--map-root-user", "--net", "--pid", "--kill-child", "--mount-proc"]
 TIMEOUT_SECONDS = 900
 # The cases that CHANGELOG.md lists as broken, with their exit codes now.
-# A proof that stays true after a real `end` looks like a heal that failed.
-KNOWN_BREAKS = {"7994766/lasting-proof": 4}
+KNOWN_BREAKS = {
+    # A custom fault needs a probe that changes with it.
+    "7994766/lasting-proof": 4,
+    "7994766/one-shot-fault": 3,
+    "7994766/constant-proofs": 3,
+    "7994766/log-proof": 254,
+    # `tear-down` needs `exists`.
+    "7994766/tear-down": 254,
+    "7994766/compose": 254,
+    "7381558/agent": 254,
+    # On externally managed nodes, `doctor` needs `--faults`.
+    "7994766/kubernetes": 1,
+    "7381558/kubernetes": 1,
+}
 PRELUDE = """
 step() {
   printf '$ %s\\n' "$2"

@@ -16,12 +16,15 @@ use crate::error::{Blame, CommandError};
 use crate::interrupt::Interrupt;
 use crate::mechanism::Mechanism;
 use crate::run::try_client;
-use crate::spec::{ClusterFile, duration, key_value};
+use crate::spec::{ClusterFile, What, duration, key_value};
 use crate::supported_workloads::{Offer, Survey, survey};
 use crate::target::{OwnCluster, Trial, enter_namespaces};
 
 const LOAD: &str = "A run sends requests as fast as the server responds; limit them with --rate, --max-requests, \
      --max-write-units and --max-read-units.";
+
+const NO_FAULTS: &str =
+    "any fault, because growler does not run these nodes; name those to inject, as in --faults kill,pause";
 
 /// The mechanisms that a cluster file can opt into, as `(a fault that needs it, its backend's name, the mechanism)`.
 const OPTIONAL: [(&str, &str, Mechanism); 3] = [
@@ -46,9 +49,14 @@ pub(crate) struct DoctorCommand {
     #[arg(long, value_name = "TIME", value_parser = duration, requires = "endpoint")]
     deadline: Option<Duration>,
 
-    /// Start this cluster and its client, inject each supported fault once and report which work
+    /// Start this cluster and its client, inject each fault once and report which work
     #[arg(long, value_name = "FILE.toml", conflicts_with = "endpoint", group = "theirs")]
     cluster: Option<PathBuf>,
+
+    /// Comma-separated fault kinds to try [default: all on nodes that growler runs, and none on externally managed nodes]
+    #[arg(long, value_name = "KINDS", value_delimiter = ',', value_parser = fault_kind)]
+    #[arg(requires = "cluster", conflicts_with = "endpoint")]
+    faults: Vec<String>,
 
     /// Set a variable that the cluster file declares under `[vars]` (repeatable)
     #[arg(long, value_name = "NAME=VALUE", value_parser = key_value)]
@@ -94,7 +102,20 @@ impl From<Result<Vec<&str>, String>> for ClientTrial {
     }
 }
 
+fn fault_kind(name: &str) -> Result<String, String> {
+    What::Faults.check(name).map(|_| name.to_owned()).map_err(|e| e.to_string())
+}
+
 impl DoctorCommand {
+    /// The kinds of fault to try. As in a test, a system that growler does not run gets them only on request.
+    fn chosen_faults(&self, file: &ClusterFile) -> Vec<&'static str> {
+        let is_chosen = |kind: &&str| match self.faults.is_empty() {
+            true => file.is_ours(),
+            false => self.faults.iter().any(|named| named == kind),
+        };
+        growler_nemesis::faults().iter().map(|kind| kind.name).filter(is_chosen).collect()
+    }
+
     pub(crate) fn run(self) -> Result<Verdict, CommandError> {
         if let Some(mechanism) = self.probe {
             super::print_json(&mechanism.probe_here()).internal()?;
@@ -108,7 +129,7 @@ impl DoctorCommand {
             }
             // Probes connect to the nodes' own endpoints, in any protocol.
             self.access.check_for_client(file.urls())?;
-            let kinds = growler_nemesis::faults().iter().map(|kind| kind.name);
+            let kinds = self.chosen_faults(&file).into_iter();
             let possible =
                 kinds.filter(|kind| file.lacks(kind).is_none() && file.unavailable(kind).is_none());
             let possible: Vec<_> = possible.map(str::to_owned).collect();
@@ -153,9 +174,15 @@ impl DoctorCommand {
         let nodes: Vec<_> = file.nodes.keys().cloned().collect();
         let patience = if interrupt.requested() { Duration::ZERO } else { file.deadline };
         let leaders = cluster.leaders(patience).await;
+        let chosen = self.chosen_faults(file);
         let trying = async {
             let client = ClientTrial::run(file, &cluster, &logs).await;
-            (client, cluster.try_out().await, cluster.await_health().await, cluster.await_processes().await)
+            (
+                client,
+                cluster.try_out(&chosen).await,
+                cluster.await_health().await,
+                cluster.await_processes().await,
+            )
         };
         let (client, trials, health, processes) = tokio::select! {
             biased;
@@ -183,7 +210,7 @@ impl DoctorCommand {
             }))
             .internal()?;
         } else {
-            let state = if file.has_agents() && !file.is_ours() { "running" } else { "started" };
+            let state = if file.is_ours() { "started" } else { "running" };
             super::print(&format!("{:<18} {state}: {}{logs}", "nodes", nodes.join(", ")));
             super::print(&format!("{:<18} {}", "leader", describe_leaders(leaders.as_deref())));
             if let Some(ClientTrial { works, reason }) = &client {
@@ -201,12 +228,14 @@ impl DoctorCommand {
             for problem in log_problems {
                 super::print(&format!("{:<18} {problem}", "logs"));
             }
-            if file.has_agents() && nodes.len() > 1 {
+            if chosen.is_empty() {
+                super::print(&format!("{:<18} {NO_FAULTS}", "not tried"));
+            } else if file.has_agents() && nodes.len() > 1 {
                 super::print(&format!("{:<18} faults and `start` on {}", "not tried", nodes[1..].join(", ")));
             }
             troubles.iter().for_each(|trouble| super::print(&format!("LEFT BEHIND: {trouble}")));
         }
-        Ok(match trials.iter().any(|trial| trial.works) {
+        Ok(match chosen.is_empty() || trials.iter().any(|trial| trial.works) {
             _ if interrupt.requested() => Verdict::Interrupted,
             true if is_sound && !trials.iter().any(|trial| trial.is_host_unfit) => Verdict::Pass,
             _ => Verdict::Environment,

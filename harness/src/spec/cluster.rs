@@ -301,6 +301,7 @@ impl ClusterFile {
         let nodes = written.nodes(&text, example)?;
         let mechanisms = written.mechanisms(&text, &nodes)?;
         let first = example(0, &Ports::new());
+        written.check_tear_down(&text)?;
         written.check_faults(&text, &nodes, example)?;
         let maintenance = written.maintenance(&text, &nodes, example)?;
         let founders = nodes.values().filter(|node| !node.is_spare).count();

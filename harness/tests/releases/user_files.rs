@@ -38,14 +38,9 @@ fn no_file_is_edited_added_or_removed() {
 }
 
 #[test]
-fn tear_down_needs_no_exists() {
-    assert_passes("7994766/tear-down");
-}
-
-#[test]
 #[ignore = "long"]
-fn a_one_shot_fault_passes_twice() {
-    assert_passes("7994766/one-shot-fault");
+fn exists_keeps_older_data() {
+    assert_passes("7381558/exists");
 }
 
 #[test]

@@ -90,7 +90,7 @@ impl Host {
 
     fn cluster_file(&self, agent: &str, endpoint: &str, pid: &str) -> String {
         let text = format!(
-            "max-unavailable = 1\nlease = '90s'\ntear-down = 'touch torn-down'\n\
+            "max-unavailable = 1\nlease = '90s'\ntear-down = 'touch torn-down'\nexists = 'false'\n\
              [nodes.n1]\nendpoint = {endpoint:?}\nagent = {agent:?}\npid = {pid:?}\nstart = {START:?}\n"
         );
         fs::write(self.path("cluster.toml"), text).unwrap();

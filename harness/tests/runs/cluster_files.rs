@@ -220,17 +220,43 @@ fn a_suite_varies_a_variable() {
 #[test]
 #[ignore = "long"]
 fn a_failed_after_start_ends_the_run() {
-    let cluster = Cluster::new("", "after-start = 'echo no quorum; false'\ntear-down = 'touch done'");
+    let cluster =
+        Cluster::new("", "after-start = 'echo no quorum; false'\ntear-down = 'touch done'\nexists = 'false'");
     let said = cluster.test(4, "--faults none");
     assert!(said.contains("after-start: ") && said.contains("no quorum"), "{said}");
     assert!(cluster.path("done").exists());
 }
 
 #[test]
+fn tear_down_without_exists_is_refused_before_set_up() {
+    let cluster = Cluster::new("", "set-up = 'touch begun'\ntear-down = 'touch done'");
+    assert!(cluster.test(254, "--faults none").contains("`tear-down` needs `exists`"));
+    assert!(!cluster.path("begun").exists() && !cluster.path("done").exists());
+}
+
+#[test]
+fn doctor_gives_external_nodes_only_the_named_faults() {
+    let cluster =
+        Cluster::new("", "[faults.f]\nbegin = 'touch on begun'\nend = 'rm -f on'\nproof = 'test -e on'");
+    let server = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let node = "start = 'true'\nkill = 'touch killed'\nstatus = 'echo running'";
+    let attached = format!("[nodes.n1]\nendpoint = 'http://{}'\n{node}", server.local_addr().unwrap());
+    let text = cluster.read("c.toml").replace(NODES, &attached);
+    fs::write(cluster.path("c.toml"), format!("max-unavailable = 1\n{text}")).unwrap();
+
+    assert!(cluster.growler(0, "doctor --cluster c.toml").contains("--faults"));
+    assert!(!cluster.path("begun").exists());
+
+    cluster.growler(0, "doctor --cluster c.toml --faults custom");
+    assert!(cluster.path("begun").exists() && !cluster.path("killed").exists());
+}
+
+#[test]
 #[ignore = "long"]
 fn an_interrupted_set_up_is_torn_down() {
     for command in ["test", "doctor"] {
-        let cluster = Cluster::new("", "set-up = 'touch begun; sleep 2'\ntear-down = 'touch done'");
+        let cluster =
+            Cluster::new("", "set-up = 'touch begun; sleep 2'\ntear-down = 'touch done'\nexists = 'false'");
         let mut command = growler(&[command, "--cluster", "c.toml"]);
         command.current_dir(&cluster.0).env("TMPDIR", cluster.0.path());
         let running = Running::of(command);
@@ -254,11 +280,11 @@ fn sorted_lines(text: &str) -> Vec<&str> {
 
 #[test]
 fn a_custom_fault_hits_the_nodes_that_it_records() {
-    let whole = "[faults.whole]\nbegin = 'echo x >>whole'\nend = 'touch {{ shared }}/over'\n\
-         proof = 'test {{ node }} = n1 -a ! -e {{ shared }}/over'\n";
-    let partial = "[faults.partial]\nbegin = 'touch n2.on'\nend = 'rm -f {{ node }}.on'\nproof = 'test -e {{ node }}.on'\n";
+    let whole = "[faults.whole]\nbegin = 'echo x >>whole; touch {{ shared }}/on'\nend = 'rm -f {{ shared }}/on'\n\
+         proof = 'test {{ node }} = n1 -a -e {{ shared }}/on'\n";
+    let partial = "[faults.partial]\nbegin = 'test {{ node }} != n2 || touch n2.on'\nend = 'rm -f {{ node }}.on'\nproof = 'test -e {{ node }}.on'\n";
     let old =
-        "[faults.old]\nbegin = 'echo {{ index }} >>old'\nend = 'touch over'\nproof = 'test ! -e over'\n";
+        "[faults.old]\nbegin = 'echo {{ index }} >>old; touch on'\nend = 'rm -f on'\nproof = 'test -e on'\n";
     let cluster = Cluster::new("", &[MARK, whole, partial, old].concat());
     let fault =
         |name, targets: &[&str]| json!({"fault": "custom", "targets": targets, "detail": {"name": name}});

@@ -47,7 +47,8 @@ impl Recipe {
     /// Which of these faults `doctor` finds to work.
     fn works<const N: usize>(&self, faults: [&str; N]) -> [bool; N] {
         let path = format!("{}:{}", self.0.path().display(), std::env::var("PATH").unwrap());
-        let mut doctor = growler(&["doctor", "--json", "--cluster"]);
+        let kinds = faults.map(|fault| fault.split(' ').next().unwrap()).join(",");
+        let mut doctor = growler(&["doctor", "--json", "--faults", &kinds, "--cluster"]);
         doctor.arg(self.path("cluster.toml")).env("PATH", path).env("TMPDIR", self.0.path());
         let output = doctor.output().unwrap();
         let report: Value =

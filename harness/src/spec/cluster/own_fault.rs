@@ -3,18 +3,13 @@
 //! The commands `begin` and `end` inject and heal it. The probe `proof` succeeds once it has taken effect, and `still-active` for
 //! as long as it lasts.
 //!
-//! A fault is healed once `end` has succeeded and `still-active` fails. Without `still-active`, the heal is verified
-//! when `proof` fails, except in these cases:
+//! A fault counts only if `proof`, or else `still-active`, fails before `begin` and succeeds after it. So growler runs `proof`
+//! first, for up to half the fault's length or two seconds, and a `proof` that waits delays the fault.
 //!
-//! - `proof` is a log probe, or reads `{{ log }}`. Any other command that searches a log stays true too, and so needs
-//!   `still-active`.
-//! - `proof` succeeded before `begin`. Such a proof does not show the injection either: the fault counts because
-//!   `begin` succeeded, and the verdict has a note.
-//! - `end` is absent, or is just `:` or `true`. If `begin` uses `duration` or an external target is unavailable, as in
-//!   a reboot, growler still waits up to `deadline` for `proof` to fail.
-//!
-//! To detect the second case, growler runs `proof` before `begin`, for up to half the fault's length or one second. So
-//! without `still-active`, a `proof` that waits delays the fault.
+//! A fault is healed once `end` has succeeded and `still-active` fails, or without that key, `proof`. If neither could fail, the
+//! file is rejected or the fault is not injected. That does not apply to an *event*, whose `end` is absent, `:` or `true`. If its
+//! `begin` uses `duration` or an external target is unavailable, as in a reboot, growler waits up to `deadline` for `proof` to
+//! fail.
 //!
 //! To follow a custom fault, read this module (what verifies its heal), then `command_runner/custom.rs`.
 
@@ -47,7 +42,7 @@ pub(crate) enum HealCheck<'a> {
     StillActive(&'a Condition),
     /// `proof` must fail.
     Proof,
-    /// `end` must succeed. `proof` may stay true.
+    /// Only `end` must succeed, because `proof` may stay true. Growler begins no such fault, but a journal may list one.
     EndOnly,
     /// Nothing does: the fault is an event, such as a reboot, that is not undone.
     Nothing,
@@ -80,8 +75,12 @@ impl OwnFault {
     pub(super) fn check(&self, variables: &Variables, has_log: bool) -> anyhow::Result<()> {
         let variables = &variables.with_duration(1);
         variables.fill(&self.begin)?;
-        variables.fill(&self.end)?;
+        let end = variables.fill(&self.end)?;
         self.proof.check(variables, has_log)?;
+        ensure!(
+            self.heal_check(&end, false) != HealCheck::EndOnly,
+            "its `proof` stays true after `end`, so it needs `still-active`, a probe that fails once the fault is healed"
+        );
 
         let Some(probe) = &self.still_active else { return Ok(()) };
         ensure!(

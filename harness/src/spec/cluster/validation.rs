@@ -41,6 +41,19 @@ impl Written {
         Ok(nodes)
     }
 
+    /// Rejects a `tear-down` without `exists`. Data can outlive its nodes, so growler cannot tell by itself whether that command
+    /// would delete something older than the run.
+    pub(super) fn check_tear_down(&self, text: &Text<'_>) -> anyhow::Result<()> {
+        let Some(tear_down) = self.tear_down.as_ref().filter(|_| self.exists.is_none()) else {
+            return Ok(());
+        };
+        bail!(
+            "{}: `tear-down` needs `exists`, a command that succeeds if what it deletes is already there, such as \
+             `test -e DIRECTORY` or `docker volume inspect NAME`. If it deletes no data, write `exists = \"false\"`",
+            text.at(tear_down)
+        )
+    }
+
     /// Validates the custom faults, for every node that they may target.
     pub(super) fn check_faults(
         &self,

@@ -112,7 +112,9 @@ enum Origin {
 /// Whether the cluster, which `tear-down` would remove, existed before `set-up`.
 #[derive(Debug, Default, Clone)]
 enum Existence {
+    /// Growler has not looked, and so has not run `set-up` either.
     #[default]
+    Unknown,
     Absent,
     /// It existed or may have, for this reason.
     Present(String),
@@ -150,8 +152,8 @@ pub(super) struct CommandRunner {
     turns: Mutex<BTreeMap<String, Arc<tokio::sync::Mutex<InFlight>>>>,
     /// For each custom fault: the value of the variable `duration`, in seconds, and the fault's planned end.
     durations: Mutex<BTreeMap<String, (u64, Instant)>>,
-    /// By journal entry: the length of the node's log when a custom fault last began.
-    proof_offsets: Mutex<BTreeMap<String, u64>>,
+    /// For each journal entry of a custom fault, what can show the effect of its latest `begin`.
+    evidence: Mutex<BTreeMap<String, custom::Evidence>>,
     /// The custom faults whose `proof` has succeeded before a `begin`.
     early_proofs: Mutex<BTreeSet<String>>,
     pub(super) interventions: Interventions,
@@ -176,7 +178,7 @@ impl CommandRunner {
             records: Mutex::default(),
             turns: Mutex::default(),
             durations: Mutex::default(),
-            proof_offsets: Mutex::default(),
+            evidence: Mutex::default(),
             early_proofs: Mutex::default(),
             interventions: Interventions::default(),
             heals: Arc::default(),

@@ -49,13 +49,13 @@ impl CustomFaults for Nodes {
 
     async fn begin_on(&self, name: &str, node: &str) -> Result<(), ClusterError> {
         let variables = self.variables(node)?;
-        let proof_held_before = self.runner.proof_holds_before(name, variables).await;
+        let evidence = self.runner.choose_evidence(name, variables).await;
 
         // Refresh the agents' status after this time: the fault excuses a lost host only if its node was seen since `began`.
         let began = Instant::now();
         self.refresh_targets(name, node).await;
         self.runner
-            .begin_custom(name, variables, began, proof_held_before)
+            .begin_custom(name, variables, began, evidence)
             .await
             .map_err(|why| error("begin", name, &why))
     }
@@ -69,6 +69,6 @@ impl CustomFaults for Nodes {
 
     async fn shows_on(&self, name: &str, node: &str) -> bool {
         let Ok(variables) = self.variables(node) else { return false };
-        self.runner.is_proven(name, variables).await
+        self.runner.has_effect(name, variables).await
     }
 }

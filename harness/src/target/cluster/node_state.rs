@@ -97,19 +97,6 @@ impl Observation {
         self.shows(ProcessState::Running) || matches!(self, Self::StatusFailed(_, Contact::Responds))
     }
 
-    /// Whether the node appears not to exist at all. A stopped node that `status` knows does exist, and a silent one
-    /// may be paused.
-    pub(super) fn is_absent(&self) -> bool {
-        match self {
-            Self::Status(_) | Self::StatusFailedAlone(_) | Self::Ready(_) | Self::Nothing => false,
-            Self::Agent { is_down } => *is_down,
-            // An unreachable host may not exist yet.
-            Self::StatusFailed(_, contact) | Self::Endpoint(contact) => {
-                matches!(contact, Contact::Refuses | Contact::Unreachable)
-            }
-        }
-    }
-
     /// Whether the node is so surely down that, if growler starts it, growler may also stop it at the end. A failed `status`
     /// alone is not enough, since a command that has never succeeded may just be wrong.
     pub(super) fn permits_ownership(&self) -> bool {
@@ -160,22 +147,6 @@ fn named_state(line: &str) -> Option<ProcessState> {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn a_node_with_an_open_port_exists_although_its_status_fails() {
-        let cases = [
-            (Contact::Responds, false),
-            (Contact::Accepts, false),
-            (Contact::Silent, false),
-            (Contact::Refuses, true),
-            (Contact::Unreachable, true),
-        ];
-
-        for (contact, is_absent) in cases {
-            let failure = Failure::new(FailureKind::Negative, "unhealthy".to_owned());
-            assert_eq!(Observation::StatusFailed(failure, contact).is_absent(), is_absent, "{contact:?}");
-        }
-    }
 
     #[test]
     fn stderr_gives_the_state_if_stdout_names_none() {

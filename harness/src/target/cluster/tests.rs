@@ -32,6 +32,7 @@ fn file(status: &str) -> Arc<ClusterFile> {
         ["start", "kill", "shutdown", "pause", "resume"].map(|key| format!("{key} = '{key} {{{{ node }}}}'"));
     let lines = [
         &format!("deadline = '{DEADLINE:?}'\nset-up = 'set-up n1'\ntear-down = 'tear-down n1'"),
+        "exists = 'status n1'",
         "faults.cut = { begin = 'cut {{ node }}', end = 'uncut {{ node }}', proof = 'is-cut {{ node }}' }",
         "nodes = { n1 = {}, n2 = {}, n3 = {} }\n[node]\nendpoint = 'http://{{ node }}'",
         &commands.join("\n"),
@@ -155,23 +156,19 @@ async fn a_cluster_ends_as_it_began_or_the_verdict_says_what_is_left() {
 async fn only_what_set_up_created_is_torn_down() {
     let [none, prints, fails] = STATUSES;
     let cases = [
-        // Stopped nodes, which only `status` or `exists` can tell from absent ones.
-        (Host::DEAD, none, None, true),
-        (Host::DEAD, prints, None, false),
-        (Host::DEAD, fails, None, true),
-        (Host::DEAD, fails, Some("status n1"), false),
+        // Stopped nodes, which only `exists` can tell from absent ones.
+        (Host::DEAD, none, "status n1", false),
+        (Host::DEAD, fails, "status n1", false),
         // Absent nodes.
-        (Host::ABSENT, none, None, true),
-        (Host::ABSENT, fails, None, true),
-        (Host::ABSENT, prints, None, true),
-        (Host::ABSENT, none, Some("status n1"), true),
+        (Host::ABSENT, none, "status n1", true),
+        (Host::ABSENT, fails, "status n1", true),
+        (Host::ABSENT, prints, "status n1", true),
         // Running nodes, even if `exists` fails.
-        (Host::RUNNING, none, None, false),
-        (Host::RUNNING, none, Some("is-cut n1"), false),
+        (Host::RUNNING, none, "is-cut n1", false),
     ];
 
     for (before, status, exists, is_torn_down) in cases {
-        let file = ClusterFile { exists: exists.map(str::to_owned), ..Arc::unwrap_or_clone(file(status)) };
+        let file = ClusterFile { exists: Some(exists.to_owned()), ..Arc::unwrap_or_clone(file(status)) };
         let hosts = Hosts::new([before; 3], 0, 0.0);
         let nodes = nodes(&Arc::new(file), &hosts, Journal::default());
 
@@ -194,16 +191,16 @@ async fn what_set_up_started_is_journaled_and_then_left_to_tear_down() {
     assert_eq!(nodes.runner.journal.started().len(), 3);
 
     assert!(nodes.leave_as_found().await.is_empty());
-    assert_eq!(hosts.log(), "up n1: Works, tear-down n1: Works");
+    assert_eq!(hosts.log(), "status n1: Works, ".repeat(3) + "up n1: Works, tear-down n1: Works");
     assert!(nodes.runner.journal.started().is_empty());
 }
 
 #[tokio::test]
-async fn volumes_are_spared_and_what_set_up_started_is_stopped() {
+async fn older_data_is_spared_and_what_set_up_started_is_stopped() {
     let [_, prints, _] = STATUSES;
     let file = ClusterFile {
         set_up: Some("up n1".to_owned()),
-        tear_down: Some("compose down -v".to_owned()),
+        exists: Some("true".to_owned()),
         ..Arc::unwrap_or_clone(file(prints))
     };
     let hosts = Hosts::new([Host::ABSENT; 3], 0, 0.0);
@@ -213,8 +210,8 @@ async fn volumes_are_spared_and_what_set_up_started_is_stopped() {
     assert!(nodes.leave_as_found().await.is_empty());
 
     assert_eq!(hosts.now(), [Host::DEAD; 3]);
-    assert!(!hosts.log().contains("compose"));
-    assert!(nodes.runner.spared().concat().contains("`compose down -v`"));
+    assert!(!hosts.log().contains("tear-down"));
+    assert!(nodes.runner.spared().concat().contains("`tear-down n1`"));
 }
 
 #[tokio::test]

@@ -55,9 +55,9 @@ impl Trial {
 }
 
 impl OwnCluster {
-    /// Injects and heals each kind of fault once, on the first node, and returns one trial for each. A kind that cannot be tried
+    /// Injects and heals each of these `kinds` of fault once, on the first node, and returns one trial for each. A kind that cannot be tried
     /// gets a reason instead, as do all that follow a failed heal.
-    pub(crate) async fn try_out(&self) -> Vec<Trial> {
+    pub(crate) async fn try_out(&self, kinds: &[&str]) -> Vec<Trial> {
         if let Some(agents) = self.nodes.agents.get() {
             agents.list_settled_processes().await;
         }
@@ -71,8 +71,9 @@ impl OwnCluster {
             links = merge([&isolate(&nodes[0], &nodes), &links]);
         }
         let site = TrialSite { node: nodes[0].clone(), links, custom: file.faults.keys().cloned().collect() };
+        let chosen = faults().iter().filter(|kind| kinds.contains(&kind.name));
         let details =
-            faults().iter().flat_map(|kind| site.details(kind).into_iter().map(|detail| (kind.name, detail)));
+            chosen.flat_map(|kind| site.details(kind).into_iter().map(|detail| (kind.name, detail)));
         // Check this first, before the trials' own writes are counted.
         let unused_disk = self.unused_disk(&nodes[0]);
         for (kind, detail) in details {

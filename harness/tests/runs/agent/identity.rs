@@ -171,7 +171,7 @@ fn doctor_fails_for_an_unfit_host_although_other_faults_work() {
     // Stands in for the real one, which would ask this machine's firewall.
     std::os::unix::fs::symlink("/bin/false", server.host.path("nft")).unwrap();
 
-    let output = run(&["doctor", "--cluster", &file]);
+    let output = run(&["doctor", "--cluster", &file, "--faults", "partition,kill,pause"]);
 
     let text = stdout(&output);
     assert_eq!(code(output.status), 4, "{text}{}", stderr(&output));
@@ -187,7 +187,7 @@ fn doctor_names_a_process_that_does_not_return_with_its_node() {
     let file = server.file(server.port, "lease = '90s'\ndeadline = '8s'", &keys);
     std::os::unix::fs::symlink("/bin/false", server.host.path("nft")).unwrap();
 
-    let output = run(&["doctor", "--cluster", &file]);
+    let output = run(&["doctor", "--cluster", &file, "--faults", "partition,kill,pause"]);
 
     let text = stdout(&output) + &stderr(&output);
     assert!(text.contains("n1 lost its process `sleep`, and none replaced it within `deadline`"), "{text}");

@@ -16,13 +16,31 @@ use crate::spec::{Condition, HealCheck, Variables};
 use crate::target::cluster::transport::FailureKind;
 
 /// The least time that `proof` gets when it is tried before `begin`, however short the fault is.
-const PRIOR_PROBE_MIN: Duration = Duration::from_secs(1);
+const PRIOR_PROBE_MIN: Duration = Duration::from_secs(2);
 
 const PROOF_REMAINS: &str = "`end` succeeded, but `proof` still does (check `end`; if `proof` stays true after a \
                              heal, set `still-active` to a probe that fails then)";
 const END_CHANGED: &str = "this run has another `end`, but growler runs the journal's: if that is wrong, \
                            undo the fault yourself and remove it from the journal";
 const FAULT_REMAINS: &str = "`end` succeeded, but `still-active` does too";
+
+const PROOF_PRECEDES: &str = "its `proof` already succeeds, so growler could verify neither the fault nor its heal \
+                              (make `proof` fail without the fault, or set `still-active`)";
+
+/// What can show that a `begin` has taken effect: a probe that did not succeed before it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(in crate::target::cluster) enum Evidence {
+    /// `proof`. If it had no result `within` this time before, it either waits for the effect or is slow, so only a quicker
+    /// success counts.
+    Proof {
+        within: Option<Duration>,
+    },
+    /// The lines of the node's log from this offset.
+    Log(u64),
+    /// `still-active`, because `proof` already succeeded.
+    StillActive,
+    None,
+}
 
 impl CommandRunner {
     /// Sets the template variable `duration` for a custom fault that is about to begin and to last for `length`. Its value is in
@@ -43,36 +61,36 @@ impl CommandRunner {
         variables.with_duration(seconds)
     }
 
-    /// Whether `proof` already succeeds before the fault begins, in which case it can verify neither the fault nor its heal; that
-    /// is also recorded for a note. Testing it delays `begin`, so the result is false without a test if the fault has
-    /// `still-active` or `proof` is a log probe. A probe that times out counts as false.
-    pub(in crate::target::cluster) async fn proof_holds_before(
+    /// Probes the state before the fault begins, to choose what can show its effect. That delays `begin`.
+    pub(in crate::target::cluster) async fn choose_evidence(
         &self,
         name: &str,
         variables: &Variables,
-    ) -> bool {
-        let Some(fault) = self.file.faults.get(name) else { return false };
-        if fault.still_active.is_some() || matches!(fault.proof, Condition::Log(_)) {
-            return false;
-        }
-
-        // If a fault of the same name is active, `proof` holds because of it, so reuse the result from before that one.
+    ) -> Evidence {
+        let Some(fault) = self.file.faults.get(name) else { return Evidence::None };
         let entry = self.custom_entry(name, &variables.own.node);
         let _turn = self.turn(&entry).await;
-        if let Some(held) = self.journal.proof_held_before(&entry) {
-            return held;
+        if matches!(fault.proof, Condition::Log(_)) {
+            return Evidence::Log(log_length(variables));
         }
 
-        // Wait only briefly if the result would just add a note, and not decide how the heal is verified.
-        let end = self.custom_variables(name, variables).fill(&fault.end);
-        let decides_heal = end.is_ok_and(|end| fault.heal_check(&end, false) == HealCheck::Proof);
-        let limit = if decides_heal { self.prior_probe_limit(name) } else { PRIOR_PROBE_MIN };
-
-        let holds = timeout(limit, self.is_proven(name, variables)).await.unwrap_or(false);
-        if holds {
-            self.early_proofs.lock().insert(name.to_owned());
+        // If a fault of the same name is active, the probes succeed because of it, so keep the choice from before that one.
+        if self.journal.command(&entry).is_some() {
+            return self.evidence.lock().get(&entry).copied().unwrap_or(Evidence::None);
         }
-        holds
+
+        let (variables, limit) = (&self.custom_variables(name, variables), self.prior_probe_limit(name));
+        match timeout(limit, self.holds("proof", variables, &fault.proof)).await {
+            Ok(Err(_)) => return Evidence::Proof { within: None },
+            Err(_) => return Evidence::Proof { within: Some(limit) },
+            Ok(Ok(_)) => (),
+        }
+        if let Some(probe) = &fault.still_active
+            && let Ok(Ok(())) = timeout(limit, self.refute("still-active", variables, probe, "")).await
+        {
+            return Evidence::StillActive;
+        }
+        Evidence::None
     }
 
     /// A note for each fault whose `proof` has succeeded before a `begin` since the last call.
@@ -80,8 +98,8 @@ impl CommandRunner {
         let names = std::mem::take(&mut *self.early_proofs.lock());
         Vec::from_iter(names.iter().map(|name| {
             format!(
-                "the `proof` of the custom fault {name} already succeeded before a `begin`, so it verified \
-                 neither that injection nor its heal (`still-active` can verify the heal)"
+                "the `proof` of the custom fault {name} already succeeded before a `begin`, so it cannot show \
+                 that this injection took effect"
             )
         }))
     }
@@ -99,7 +117,7 @@ impl CommandRunner {
         name: &str,
         variables: &Variables,
         began: Instant,
-        proof_held_before: bool,
+        evidence: Evidence,
     ) -> Result<(), String> {
         let fault = self.file.faults.get(name).ok_or("the cluster file has no such fault")?;
         let variables = self.custom_variables(name, variables);
@@ -108,25 +126,53 @@ impl CommandRunner {
         let entry = self.custom_entry(name, &variables.own.node);
 
         let mut in_flight = self.turn(&entry).await;
-        let proof_may_be_old = fault.heal_check(&end, proof_held_before) != HealCheck::Proof;
-        in_flight.is_masked = proof_may_be_old || self.journal.command(&entry).is_some();
+        let proof_held_before = matches!(evidence, Evidence::StillActive | Evidence::None);
+        if proof_held_before {
+            self.early_proofs.lock().insert(name.to_owned());
+        }
+        let heal_check = fault.heal_check(&end, proof_held_before);
+        // Nothing would notice a failed heal, and the outage that it left would be blamed on the system.
+        if heal_check == HealCheck::EndOnly {
+            return Err(PROOF_PRECEDES.to_owned());
+        }
+
+        in_flight.is_masked = heal_check != HealCheck::Proof || self.journal.command(&entry).is_some();
         self.journal.record(&entry, end, proof_held_before).map_err(|e| not_journaled(&e))?;
-        self.proof_offsets.lock().insert(entry, log_length(&variables));
+        self.evidence.lock().insert(entry, evidence);
 
         let target = self.custom_target(name, &variables.own.node);
         self.interventions.begin(target, Action::CustomFault(name.to_owned()), began);
         self.send("begin", &begin, &mut in_flight.injection).await
     }
 
+    /// Whether a probe shows that the fault's latest `begin` has taken effect.
+    pub(in crate::target::cluster) async fn has_effect(&self, name: &str, variables: &Variables) -> bool {
+        let Some(fault) = self.file.faults.get(name) else { return false };
+        let evidence = self.evidence.lock().get(&self.custom_entry(name, &variables.own.node)).copied();
+
+        match (evidence, &fault.still_active) {
+            (Some(Evidence::StillActive), Some(probe)) => {
+                self.holds("still-active", &self.custom_variables(name, variables), probe).await.is_ok()
+            }
+            (Some(Evidence::Proof { within: Some(limit) }), _) => {
+                timeout(limit, self.is_proven(name, variables)).await == Ok(true)
+            }
+            (Some(Evidence::Proof { within: None } | Evidence::Log(_)), _) => {
+                self.is_proven(name, variables).await
+            }
+            _ => false,
+        }
+    }
+
     /// Whether `proof` succeeds. A log probe ignores the lines before `begin`, which would prove every later fault.
-    pub(in crate::target::cluster) async fn is_proven(&self, name: &str, variables: &Variables) -> bool {
+    async fn is_proven(&self, name: &str, variables: &Variables) -> bool {
         let Some(fault) = self.file.faults.get(name) else { return false };
         let Condition::Log(text) = &fault.proof else {
             return self.holds("proof", &self.custom_variables(name, variables), &fault.proof).await.is_ok();
         };
 
-        let offset = self.proof_offsets.lock().get(&self.custom_entry(name, &variables.own.node)).copied();
-        offset.is_some_and(|offset| probe_log(variables, text, offset).is_ok())
+        let evidence = self.evidence.lock().get(&self.custom_entry(name, &variables.own.node)).copied();
+        matches!(evidence, Some(Evidence::Log(offset)) if probe_log(variables, text, offset).is_ok())
     }
 
     pub(super) async fn heal_custom(

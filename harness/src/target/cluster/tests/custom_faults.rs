@@ -23,8 +23,7 @@ async fn a_heal_is_verified_where_a_probe_can_do_so_also_after_a_kill() {
     let cases = [
         (Host::RUNNING, "proof = 'is-cut n1'", true),
         (Host::RUNNING, "proof = 'is-cut n1', end = 'misspelt n1'", false),
-        (CUT, "proof = 'is-cut n1', end = 'tidy n1'", true),
-        (CUT, "proof = 'is-cut n1', end = 'resume n1'", false),
+        (Host::RUNNING, "proof = 'is-cut n1', end = 'uncut n1'", true),
         (CUT, "proof = 'status n1', end = 'uncut n1', still-active = 'is-cut n1'", true),
         (CUT, "proof = 'status n1', still-active = 'is-cut n1'", false),
     ];
@@ -83,7 +82,8 @@ async fn an_event_gets_time_to_pass_only_if_it_may_be_under_way() {
 #[tokio::test]
 async fn a_log_line_proves_only_the_fault_that_it_follows() {
     let log = tempfile::NamedTempFile::new().unwrap();
-    let file = with_fault("begin = 'cut n1', end = 'uncut n1', proof = { log = 'cut' }");
+    let file =
+        with_fault("begin = 'cut n1', end = 'uncut n1', proof = { log = 'cut' }, still-active = 'is-cut n1'");
     let mut nodes = nodes(&file, &Hosts::new([Host::RUNNING; 3], 0, 0.0), Journal::default());
     Arc::get_mut(&mut nodes).unwrap().node_variables.get_mut("n1").unwrap().log =
         log.path().display().to_string();
@@ -99,15 +99,28 @@ async fn a_log_line_proves_only_the_fault_that_it_follows() {
 }
 
 #[tokio::test]
-async fn a_proof_that_precedes_its_fault_is_noted_once() {
-    for (before, end, notes) in [(Host::RUNNING, "true", 0), (CUT, "true", 1), (CUT, "uncut n1", 1)] {
-        let file = with_fault(&format!("begin = 'cut n1', end = '{end}', proof = 'is-cut n1'"));
-        let nodes = nodes(&file, &Hosts::new([before; 3], 0, 0.0), Journal::default());
+async fn a_fault_counts_only_if_a_probe_changes_with_it() {
+    // The state before, the keys, whether the fault is injected, and whether it counts.
+    let cases = [
+        (Host::RUNNING, "proof = 'is-cut n1'", true, true),
+        (Host::RUNNING, "proof = 'is-cut n1', end = 'uncut n1'", true, true),
+        (CUT, "proof = 'is-cut n1'", true, false),
+        (CUT, "proof = 'is-cut n1', end = 'uncut n1'", false, false),
+        (Host::RUNNING, "proof = 'status n1', end = 'uncut n1', still-active = 'is-cut n1'", true, true),
+        (Host::RUNNING, "proof = 'status n1', end = 'uncut n1', still-active = 'is-cut n2'", true, false),
+        (CUT, "proof = 'status n1', end = 'uncut n1', still-active = 'is-cut n1'", true, false),
+    ];
 
-        nodes.begin_on("f", "n1").await.unwrap();
+    for (before, keys, is_injected, counts) in cases {
+        let hosts = Hosts::new([before; 3], 0, 0.0);
+        let nodes = nodes(&with_fault(&format!("begin = 'cut n1', {keys}")), &hosts, Journal::default());
+        nodes.announce("f", Duration::from_mins(5));
 
-        assert_eq!(nodes.runner.take_proof_notes().len(), notes, "{before:?} {end}");
-        assert!(nodes.runner.take_proof_notes().is_empty());
+        assert_eq!(nodes.begin_on("f", "n1").await.is_ok(), is_injected, "{keys}");
+
+        assert_eq!(hosts.log().split(", ").any(|sent| sent.starts_with("cut n1")), is_injected, "{keys}");
+        assert_eq!(nodes.shows_on("f", "n1").await, counts, "{keys}");
+        assert!(counts || nodes.runner.take_proof_notes().len() == 1, "{keys}");
     }
 }
 

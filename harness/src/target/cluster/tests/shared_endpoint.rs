@@ -71,7 +71,8 @@ async fn a_repeated_endpoint_that_refuses_shows_what_is_growlers() {
     for status in ["", STATUS] {
         let node = format!("endpoint = 'http://n1'\n{status}");
         let hosts = Hosts::new([Host::ABSENT; 3], 0, 0.0);
-        let nodes = begin("set-up = 'up n1'\ntear-down = 'tear-down n1'", &node, &hosts).await;
+        let nodes =
+            begin("set-up = 'up n1'\ntear-down = 'tear-down n1'\nexists = 'status n1'", &node, &hosts).await;
         assert_eq!(nodes.runner.journal.started().len(), 3, "{status}");
 
         assert_eq!(nodes.file.lacks("kill"), None);
