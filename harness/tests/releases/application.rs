@@ -1,7 +1,7 @@
 //! The results of `growler app` from each release that has the command.
 
 use crate::support::fixture::{releases_with, unpack};
-use crate::support::{code, growler, json, stdout};
+use crate::support::{code, growler, stdout};
 
 #[test]
 fn a_stored_finding_is_reported_and_replays() {
