@@ -12,6 +12,7 @@ mod leftovers;
 mod owned;
 mod regions;
 mod replica_deletion;
+pub(crate) mod settling;
 mod tracker;
 
 use std::borrow::Cow;
@@ -307,6 +308,11 @@ pub(crate) async fn describe(
     table_name: &str,
 ) -> Result<TableDescription, Failure> {
     client.send(node, &DescribeTable { table_name }).await.outcome.into_result().map(|answer| answer.table)
+}
+
+/// How a node describes a table that may be new. It is not found only if that lasts.
+async fn describe_new(client: &Client, node: usize, table_name: &str) -> Result<TableDescription, Failure> {
+    settling::settled(|| describe(client, node, table_name), settling::is_unknown).await
 }
 
 /// The table's stream, if it has one. A new table may show it late.

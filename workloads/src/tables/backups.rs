@@ -7,6 +7,7 @@ use parking_lot::Mutex;
 
 use super::leftovers::{LISTER, PAGES_OF_NAMES, endless};
 use super::owned::{Existence, Own};
+use super::settling::settled;
 use super::tracker;
 use crate::dynamodb::request::DeleteTable;
 use crate::dynamodb::request::backup::{DeleteBackup, ListBackups, UpdateContinuousBackups};
@@ -193,7 +194,13 @@ impl Copies {
         let deleted = futures_util::future::join_all(tables.iter().map(|table| table.delete(client))).await;
         let mut result: Result<(), _> = deleted.into_iter().collect();
         let is_uncertain = backups.values().any(Option::is_none);
-        let listed = if is_uncertain { list(client, prefix).await } else { Ok(None) };
+        let lacks_one = |listed: &Result<Option<Vec<Backup>>, SetUpError>| {
+            let Ok(Some(listed)) = listed else { return false };
+            backups
+                .iter()
+                .any(|(name, arn)| arn.is_none() && listed.iter().all(|backup| backup.name != *name))
+        };
+        let listed = if is_uncertain { settled(|| list(client, prefix), lacks_one).await } else { Ok(None) };
         let listed = listed.unwrap_or_else(|error| {
             result = std::mem::replace(&mut result, Ok(())).and(Err(error));
             None

@@ -9,7 +9,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use parking_lot::Mutex;
 
 use super::leftovers::{Left, remove_items, within};
-use super::{ONLY, PK, SK, describe};
+use super::{ONLY, PK, SK, describe_new};
 use crate::dynamodb::request::{DescribeTable, TableDescription};
 use crate::dynamodb::{Client, Request};
 use crate::set_up::error::{PrepareError, SetUpError};
@@ -60,7 +60,7 @@ impl Existing {
         }
         let retrier = Retrier::new(client, self.owner);
         for node in 0..client.nodes() {
-            match describe(client, node, &self.name).await {
+            match describe_new(client, node, &self.name).await {
                 Err(failure) if failure.error == "ResourceNotFoundException" => {
                     return Err(self.unfit(client, node, format!("it has no table {}", self.name)));
                 }

@@ -9,7 +9,7 @@ use serde::de::IgnoredAny;
 use serde_json::{Value, json};
 
 use super::replica_deletion::Rejections;
-use super::{IndexedBy, PK, SK, active, describe, describe_until, tracker};
+use super::{IndexedBy, PK, SK, active, describe_new, describe_until, tracker};
 use crate::dynamodb::request::{
     AttributeDefinition, CreateTable, DeleteTable, Index, IndexUpdate, KeySchema, Projection,
     StreamSpecification, TableDescription, UpdateTable, request,
@@ -208,7 +208,7 @@ impl Own {
     /// If its creation was never answered, asks whether it exists.
     async fn find_out(&self, client: &Client, node: usize) {
         if self.existence(client) == Existence::Unknown {
-            match describe(client, node, &self.name).await {
+            match describe_new(client, node, &self.name).await {
                 Ok(_) => self.leave(client, Existence::Created),
                 Err(failure) if failure.error == "ResourceNotFoundException" => {
                     self.leave(client, Existence::Absent);

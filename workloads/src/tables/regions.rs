@@ -3,15 +3,13 @@
 use std::time::Duration;
 
 use super::owned::{Existence, Own};
+use super::settling::{STALE_FOR, settled};
 use super::tracker;
 use crate::dynamodb::request::DescribeTable;
 use crate::dynamodb::request::replica::{ReplicaUpdate, Replication, STRONG, UpdateReplicas};
 use crate::dynamodb::{Client, Outcome, Request};
 use crate::set_up::error::{PrepareError, SetUpError, rejects_shape};
 use crate::set_up::retry::Retrier;
-
-/// How long an active table may omit a replica whose creation was accepted. After that, the server has ignored the request.
-const LISTED_WITHIN: Duration = Duration::from_secs(5);
 
 /// How the replicas of a global table are kept in agreement.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -78,12 +76,15 @@ async fn add(seed: &Client, table: &Own, added: &[Client], mode: Replicated) -> 
         let outcome = seed.send(node, &request).await.outcome;
         may_be_applied |= matches!(outcome, Outcome::Info(_));
         let Err(failure) = outcome.into_result() else { return Ok(()) };
-        if may_be_applied
-            && Replication::describe(seed, node, &table.name)
-                .await
-                .is_ok_and(|now| unlisted(&now, added).is_none())
-        {
-            return Ok(());
+        if may_be_applied {
+            let are_listed = || async {
+                let described = Replication::describe(seed, node, &table.name).await;
+                described.is_ok_and(|now| unlisted(&now, added).is_none())
+            };
+            // A rejection may only mean that the earlier request has added them.
+            if settled(are_listed, |are_listed| !are_listed && rejects_shape(&failure)).await {
+                return Ok(());
+            }
         }
         if retrier.should_repeat(&failure).await {
             continue;
@@ -140,7 +141,7 @@ async fn await_replicas(
                 busy_until = retrier.waited();
                 pending
             }
-            (None, Some(ignored)) if retrier.waited() < busy_until + LISTED_WITHIN => ignored,
+            (None, Some(ignored)) if retrier.waited() < busy_until + STALE_FOR => ignored,
             (None, Some(ignored)) => return Err(PrepareError::unsupported(client, table.owner, ignored)),
         };
         tracker::wait(client, &retrier, node, UpdateReplicas::OPERATION, format!("table {name}: {why}"))

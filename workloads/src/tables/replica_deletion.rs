@@ -1,5 +1,8 @@
 //! The two reasons for which DynamoDB rejects the deletion of a replica.
 
+use tokio::time::Instant;
+
+use super::settling::STALE_FOR;
 use crate::dynamodb::request::replica::{
     DescribeReplicas, ReplicaUpdate, Replication, STRONG, UpdateReplicas,
 };
@@ -37,8 +40,8 @@ impl Replication {
 /// Follows the rejections of one table's deletion.
 #[derive(Default)]
 pub(super) struct Rejections {
-    /// Whether the table had no other replicas after the previous rejection.
-    was_alone: bool,
+    /// Since when the table has been described without other replicas.
+    alone_since: Option<Instant>,
 }
 
 impl Rejections {
@@ -65,11 +68,16 @@ impl Rejections {
         let others: Vec<_> = names.filter(|name| Some(*name) != here).collect();
         let is_busy = table.pending().is_some();
         let is_alone = others.is_empty() && !is_busy;
-        // The last replica may have gone between the rejection and the description, so only the next rejection is final.
-        if std::mem::replace(&mut self.was_alone, is_alone) && is_alone && is_seed {
+        self.alone_since = is_alone.then(|| self.alone_since.unwrap_or_else(Instant::now));
+        // The description may lack a new replica, or the last one may have gone since the rejection.
+        let may_be_global = is_seed || client.region().is_some();
+        if may_be_global && self.alone_since.is_some_and(|since| since.elapsed() < STALE_FOR) {
+            return Ok(true);
+        }
+        if is_alone && is_seed {
             return Err(refused(client, DeleteTable::OPERATION, table_name, failure));
         }
-        if is_busy || (is_alone && is_seed) || !table.is_strong() {
+        if is_busy || !table.is_strong() {
             return Ok(is_busy || is_seed);
         }
         dissolve(client, table_name, &others).await.map(|()| true)

@@ -28,6 +28,8 @@ enum Quirk {
     ProtectsSeed,
     /// It lists a deleted replica for some more requests, and protects the seed until then.
     DeletesSlowly,
+    /// It answers a request for replicas with status 500, rejects its repetition, and omits them from some descriptions.
+    ListsLate,
 }
 
 /// One table, and the regions that have it.
@@ -37,6 +39,8 @@ struct Table {
     is_strong: bool,
     /// The requests for which a deleted replica is still listed.
     deleting: u32,
+    /// The descriptions that still omit the replicas.
+    stale: u32,
 }
 
 fn region(seen: &Seen) -> String {
@@ -61,6 +65,18 @@ fn respond(table: &mut Table, seen: &Seen, quirk: Quirk) -> Reply {
         }
         "CreateTable" => drop(table.regions.insert(here)),
         _ if !table.regions.contains(&here) => return error("ResourceNotFoundException", ""),
+        "DescribeTable" if table.stale > 0 => {
+            table.stale -= 1;
+            return Reply::json(200, &json!({"Table": {}}));
+        }
+        "UpdateTable" if quirk == Quirk::ListsLate => {
+            let added = seen.body["ReplicaUpdates"][0]["Create"]["RegionName"].as_str().unwrap();
+            if !table.regions.insert(added.to_owned()) {
+                return error("ValidationException", "the replica already exists");
+            }
+            table.stale = 4;
+            return Reply::json(500, &json!({}));
+        }
         "DescribeTable" => {
             let others = table.regions.iter().filter(|other| **other != here);
             let replicas: Vec<_> =
@@ -172,6 +188,13 @@ async fn a_server_that_ignores_the_request_does_not_offer_the_workload() {
         refusal("global-table", Quirk::IgnoresReplicas),
         refusal("global-table-strong", Quirk::IgnoresStrong)
     );
+}
+
+#[tokio::test]
+async fn an_unacknowledged_replica_may_be_listed_late() {
+    let mut bench = bench("global-table", Quirk::ListsLate).await;
+    bench.set_up().await.unwrap();
+    assert_eq!(bench.regions(), 3);
 }
 
 #[tokio::test]

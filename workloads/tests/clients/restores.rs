@@ -28,6 +28,8 @@ struct State {
     /// How many scans of a restored index return nothing.
     index_lag: u32,
     never_finishes: bool,
+    /// How many descriptions and lists of backups do not have a new one yet.
+    backup_lag: u32,
 }
 
 impl State {
@@ -57,6 +59,13 @@ impl State {
             "CreateBackup" => {
                 self.backups.insert(text("BackupName"));
                 response["BackupDetails"] = details(&text("BackupName"));
+            }
+            "DescribeBackup" | "ListBackups" if self.backup_lag > 0 && !self.backups.is_empty() => {
+                self.backup_lag -= 1;
+                if operation == "DescribeBackup" {
+                    return error("BackupNotFoundException");
+                }
+                response["BackupSummaries"] = json!([]);
             }
             "DescribeBackup" => response["BackupDescription"]["BackupDetails"] = details(&text("BackupArn")),
             "ListBackups" => {
@@ -149,6 +158,17 @@ async fn an_unacknowledged_restore_to_a_past_time_is_followed_up() {
 async fn an_unacknowledged_backup_is_found_and_deleted() {
     let bench = Bench::new(State { unacknowledged: "CreateBackup", ..State::default() }).await;
     assert_eq!((bench.back_up().await, bench.left()), (EventType::Info, (1, 1)));
+    bench.assert_clean_tear_down().await;
+}
+
+#[tokio::test]
+async fn a_new_backup_may_be_described_and_listed_late() {
+    let bench = Bench::new(State { backup_lag: 2, ..State::default() }).await;
+    assert_eq!(bench.back_up().await, EventType::Ok);
+    assert_eq!(bench.restore(Source::Backup(1)).await.value, contents(true));
+
+    let bench = Bench::new(State { backup_lag: 2, unacknowledged: "CreateBackup", ..State::default() }).await;
+    assert_eq!(bench.back_up().await, EventType::Info);
     bench.assert_clean_tear_down().await;
 }
 

@@ -104,6 +104,21 @@ async fn a_table_is_waited_for_until_its_index_is_built_and_until_it_can_be_dele
 }
 
 #[tokio::test]
+async fn a_table_that_the_user_has_just_created_may_be_described_late() {
+    let requests = AtomicUsize::new(0);
+    let server = Server::start(move |_| match requests.fetch_add(1, Ordering::SeqCst) {
+        ..2 => Reply::json(400, &json!({"__type": "x#ResourceNotFoundException"})),
+        _ => Reply::json(200, &json!({"Table": {"TableStatus": "ACTIVE"}})),
+    })
+    .await;
+    let mut shape = shape(Mode::Strong, 2);
+    shape.tables.existing = Some("mine".to_owned());
+
+    create("register", &shape).unwrap().set_up(&server.client()).await.unwrap();
+    assert!(server.seen.lock().unwrap().iter().all(|seen| seen.body["TableName"] == "mine"));
+}
+
+#[tokio::test]
 async fn rejections_between_served_requests_do_not_add_up_while_a_table_is_created() {
     let requests = AtomicUsize::new(0);
     let server = Server::start(move |_| {

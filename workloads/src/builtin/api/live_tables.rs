@@ -14,6 +14,7 @@ use crate::descriptor::prelude::*;
 use crate::dynamodb::request::{DescribeTable, RequestKind};
 use crate::set_up::error::is_rejection;
 use crate::set_up::features::{Feature, Features};
+use crate::tables::settling::STALE_FOR;
 use crate::tables::{Tables, stream_arn};
 
 type SharedConsumer = Arc<tokio::sync::Mutex<Consumer>>;
@@ -120,7 +121,8 @@ impl LiveTables {
             if retrier.should_repeat(&failure).await {
                 continue;
             }
-            if is_rejection(&failure) {
+            let may_be_new = failure.error == "ResourceNotFoundException" && retrier.waited() < STALE_FOR;
+            if is_rejection(&failure) && !may_be_new {
                 return Ok(Some(format!("reading one failed with {failure}")));
             }
             retrier.give_up_or_wait(client.home(), "DescribeStream", failure).await?;

@@ -5,14 +5,14 @@ use std::time::Duration;
 use growler_checker::internal::api::{
     AttributeValue, Call, Change, IteratorType, Schema, StreamQuestion, Write,
 };
-use serde::Serialize;
-use serde::de::IgnoredAny;
+use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use super::execution::{Execution, rejection};
 use crate::builtin::stream::consumer::{Consumer, Delivery};
 use crate::dynamodb::request::{DescribeStream, DescribeTable, GetShardIterator, request};
 use crate::dynamodb::{Answer, Failure, Outcome};
+use crate::tables::settling::{is_unknown, settled};
 
 /// It has the form of DynamoDB's ids.
 const UNKNOWN_SHARD: &str = "shardId-00000000000000000001-00000001";
@@ -30,7 +30,32 @@ struct UpdateStream<'a> {
     table_name: &'a str,
     stream_specification: Value,
 }
-request!(UpdateStream as UpdateTable, Control, IgnoredAny);
+request!(UpdateStream as UpdateTable, Control, Value);
+
+/// A `DescribeTable`, read for what it says about the stream.
+#[derive(Serialize)]
+struct DescribeStreamState<'a>(DescribeTable<'a>);
+request!(DescribeStreamState as DescribeTable, Control, StreamStateOutput);
+
+#[derive(Deserialize)]
+#[serde(rename_all = "PascalCase")]
+struct StreamStateOutput {
+    table: StreamState,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+struct StreamState {
+    table_status: Option<String>,
+    stream_specification: Value,
+    latest_stream_arn: Option<String>,
+}
+
+impl StreamState {
+    fn is_updating(&self) -> bool {
+        self.table_status.as_deref() == Some("UPDATING")
+    }
+}
 
 /// A probe changes no table of the model, so a request without a response only leaves it unanswered.
 pub(super) fn answer(result: Result<Value, Failure>) -> Answer<Value> {
@@ -92,27 +117,53 @@ impl Execution<'_> {
             return Err(failure);
         }
 
-        self.update_stream(&schema.name, json!({"StreamEnabled": false})).await?;
+        let name = &schema.name;
+        let former =
+            self.describe_stream(name, |table| table.latest_stream_arn.is_none()).await?.latest_stream_arn;
+        self.update_stream(name, json!({"StreamEnabled": false})).await?;
+        self.describe_stream(name, |table| table.stream_specification["StreamEnabled"] == true).await?;
+
         let enabled = json!({"StreamEnabled": true, "StreamViewType": schema.stream});
-        let stream_arn = self.update_stream(&schema.name, enabled).await.map_err(undecided_while_settling)?;
+        let announced = self.update_stream(name, enabled).await.map_err(undecided_while_settling)?;
+        let is_new = |arn: &Option<String>| arn.is_some() && *arn != former;
+        let described = self.describe_stream(name, |table| !is_new(&table.latest_stream_arn)).await?;
+
+        // A server that names no new stream in either response has kept the former one, whose records then count.
+        let stream_arn = if is_new(&announced) { announced } else { described.latest_stream_arn };
         let stream_arn = stream_arn.ok_or_else(|| Failure::new("table-not-ready", "it has no stream"))?;
         self.first_records(&stream_arn).await.map_err(undecided_while_settling)
     }
 
-    /// Returns the table's latest stream, once the update has ended.
+    /// Returns the table's latest stream, if the response names it.
     async fn update_stream(
         &self,
         table_name: &str,
         stream_specification: Value,
     ) -> Result<Option<String>, Failure> {
         let update = UpdateStream { table_name, stream_specification };
-        self.client.send(self.node, &update).await.outcome.into_result()?;
+        let response = self.client.send(self.node, &update).await.outcome.into_result()?;
+        Ok(response["TableDescription"]["LatestStreamArn"].as_str().map(str::to_owned))
+    }
+
+    /// The state of a table's stream once no update is in progress. A description that `may_be_stale` counts only if it lasts.
+    async fn describe_stream(
+        &self,
+        table_name: &str,
+        may_be_stale: impl Fn(&StreamState) -> bool,
+    ) -> Result<StreamState, Failure> {
+        let request = DescribeStreamState(DescribeTable { table_name });
+        let ask = || async {
+            self.client.send(self.node, &request).await.outcome.into_result().map(|output| output.table)
+        };
+        let is_stale = |response: &Result<StreamState, Failure>| {
+            is_unknown(response)
+                || response.as_ref().is_ok_and(|table| !table.is_updating() && may_be_stale(table))
+        };
 
         for _ in 0..DESCRIPTIONS_MAX {
-            let table =
-                self.client.send(self.node, &DescribeTable { table_name }).await.outcome.into_result()?.table;
-            if table.table_status.as_deref() != Some("UPDATING") {
-                return Ok(table.latest_stream_arn);
+            let table = settled(ask, is_stale).await.map_err(undecided_while_settling)?;
+            if !table.is_updating() {
+                return Ok(table);
             }
             tokio::time::sleep(PAUSE).await;
         }
@@ -121,8 +172,10 @@ impl Execution<'_> {
 
     async fn first_shard(&self, stream_arn: &str) -> Result<String, Failure> {
         let request = DescribeStream { stream_arn, exclusive_start_shard_id: None };
-        let stream = self.client.send(self.node, &request).await.outcome.into_result()?.stream_description;
-        let shard = stream
+        let described = self.client.send(self.node, &request).await.outcome.into_result();
+        let shard = described
+            .map_err(undecided_while_settling)?
+            .stream_description
             .shards
             .into_iter()
             .next()

@@ -19,11 +19,10 @@ use crate::dynamodb::{Answer, Client, Failure, Item, Outcome, Request};
 use crate::pages::{self, Options};
 use crate::set_up::features::Feature;
 use crate::tables::describe;
+use crate::tables::settling::{STALE_FOR, is_unknown, settled};
 
 /// The pause between two requests is a tenth of the time waited, within these limits.
 const PAUSE: [Duration; 2] = [Duration::from_millis(100), Duration::from_secs(5)];
-/// How long a requested table may be unknown to the server.
-const APPEARS_WITHIN: Duration = Duration::from_secs(5);
 /// How long it may take until a past time becomes restorable. AWS documents five minutes.
 const RESTORABLE_WITHIN: Duration = Duration::from_secs(420);
 const NOT_FOUND: &str = "ResourceNotFoundException";
@@ -125,7 +124,7 @@ impl<'a> Restoration<'a> {
             Outcome::Info(failure) => {
                 let (sent, mut node) = (Instant::now(), self.node);
                 while describe(self.client, node, &self.target).await.is_err() {
-                    if failure.is_refusal() || sent.elapsed() >= APPEARS_WITHIN {
+                    if failure.is_refusal() || sent.elapsed() >= STALE_FOR {
                         return Err(failure);
                     }
                     node += 1;
@@ -142,9 +141,10 @@ impl<'a> Restoration<'a> {
         let arn =
             self.workload.copies.arn(&name).ok_or_else(|| Failure::new("unsendable", "no such backup"))?;
         loop {
-            let answer = self.client.send(self.node, &DescribeBackup { backup_arn: &arn }).await;
-            let status = answer.map(|backup| backup.backup_description.backup_details.backup_status);
-            match status.outcome.into_result() {
+            let request = DescribeBackup { backup_arn: &arn };
+            let ask = || async { self.client.send(self.node, &request).await.outcome.into_result() };
+            let backup = settled(ask, is_unknown).await;
+            match backup.map(|backup| backup.backup_description.backup_details.backup_status) {
                 Ok(Some(status)) if status == "CREATING" => {
                     self.pause(format!("backup {name} is CREATING")).await?;
                 }
@@ -180,10 +180,17 @@ impl<'a> Restoration<'a> {
     /// Whether the advertised window ends before this time.
     async fn is_too_recent(&self, time: f64) -> bool {
         let request = DescribeContinuousBackups { table_name: self.workload.table.name() };
-        self.client.send(self.node, &request).await.outcome.into_result().is_ok_and(|output| {
-            let window = output.continuous_backups_description.point_in_time_recovery_description;
-            window.latest_restorable_date_time.is_some_and(|latest| latest < time)
-        })
+        let ask = || async {
+            let output = self.client.send(self.node, &request).await.outcome.into_result();
+            output
+                .map(|output| output.continuous_backups_description)
+                .unwrap_or_default()
+                .point_in_time_recovery_description
+        };
+        // The set-up has enabled recovery.
+        let window =
+            settled(ask, |window| window.point_in_time_recovery_status.as_deref() == Some("DISABLED")).await;
+        window.latest_restorable_date_time.is_some_and(|latest| latest < time)
     }
 
     /// Waits until the table and its index are active, and returns whether it lists the index.

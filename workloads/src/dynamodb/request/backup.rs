@@ -125,4 +125,6 @@ pub(crate) struct ContinuousBackups {
 #[serde(rename_all = "PascalCase", default)]
 pub(crate) struct RecoveryWindow {
     pub(crate) latest_restorable_date_time: Option<f64>,
+    /// `ENABLED` or `DISABLED`, if the server reports it.
+    pub(crate) point_in_time_recovery_status: Option<String>,
 }
