@@ -61,6 +61,7 @@ fn status(result: &str, op: u64) -> CaseStatus {
     let name = match result {
         "" => return CaseStatus::Passed,
         "undecided" => return CaseStatus::Undecided,
+        "withheld" => return CaseStatus::Skipped,
         "unsupported" => return CaseStatus::Unsupported,
         "warning" => "valid-request-rejected",
         "crash" => "server-crash",
@@ -119,6 +120,11 @@ fn a_gate_fails_only_if_a_case_got_worse() {
         ("a=crash b c", "b c random=1", Pass, "nothing new, 1 unrecorded, 0 known"),
         ("a b c retired=1", "a b c", Pass, "nothing new, 0 known"),
         ("retired", "a b c=1", Vacuous, "nothing new, 1 unrecorded, 0 known"),
+        // A hazard that the run withholds is not owed, and does not change how strict the baseline is.
+        ("a b c", "a b c=withheld", Pass, "nothing new, 0 known"),
+        ("a b c=1", "a b c=withheld random=1", Pass, "nothing new, 1 unrecorded, 0 known"),
+        ("a b c", "a b c=withheld random=1", Violation, "nothing new, 1 unrecorded, 0 known"),
+        ("c", "a b c=withheld", Vacuous, "nothing new, 0 known"),
         // Unrecorded violations count only against the whole sweep without a violation.
         ("a b", "a b c=1 random=1", Pass, "nothing new, 2 unrecorded, 0 known"),
         ("a=1 b c", "a=1 b c random=2", Pass, "nothing new, 1 unrecorded, 1 known"),

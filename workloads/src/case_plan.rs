@@ -29,10 +29,20 @@ pub struct CasePlan {
     pub is_recording: bool,
     /// Whether it updates the baseline that `recorded` comes from.
     pub is_update: bool,
-    /// Whether the user has asked for hazards, which a remote endpoint is otherwise spared.
+    /// Whether `--case` names the hazards, which are the cases that are known to crash servers.
     pub requests_hazards: bool,
+    /// Whether growler runs all the nodes, so that a crash harms nobody.
+    pub owns_nodes: bool,
     /// The most requests in flight, if the user has said so.
     pub concurrency: Option<usize>,
+}
+
+impl CasePlan {
+    /// Whether the run may send hazards. A server on this machine may also hold its user's data, or be a tunnel to a shared one.
+    #[must_use]
+    pub fn allows_hazards(&self) -> bool {
+        self.owns_nodes || self.requests_hazards
+    }
 }
 
 /// What ends a run of cases.

@@ -46,6 +46,7 @@ pub(crate) fn update(
         record.planner = planner_to_record(record.planner, test);
         record.retain_outcomes(|id| sweep.contains(id));
         record.absorb(&results.observed);
+        renew_despite_hazards(record, &results.observed);
         skip_remaining_hazards(record, &results.observed, &sweep);
     })?;
     gate.written = true;
@@ -63,6 +64,14 @@ pub(crate) fn planner_to_record(earlier: Option<Planner>, test: &TestFile) -> Op
     }
     let has_scenarios = test.options.get("planner").is_some_and(|planner| planner == PLAN_SCENARIOS);
     Some(if has_scenarios { Planner::Scenarios } else { Planner::Random })
+}
+
+/// Adopts the run's revision of the rules if it checked every case again, apart from hazards. An update usually withholds
+/// those, so their earlier outcomes would keep the baseline outdated for ever.
+fn renew_despite_hazards(record: &mut Record, observed: &Record) {
+    if record.recorded.difference(&observed.recorded).all(|id| is_hazard(id) || record.skip.contains(id)) {
+        record.revision = observed.revision.or(record.revision);
+    }
 }
 
 /// If the server crashed on a *hazard* (a case that may crash a server), marks all hazards without a result as skipped.

@@ -101,7 +101,7 @@ fn resolve(options: &TestOptions, linked: Option<&Linked>) -> anyhow::Result<Tes
         maintenance::select(target.cluster(), &options.maintenance, workload.name, !kinds.is_empty())?;
     let mut baseline = options.known.gate(workload.name)?;
     let mut spec = TestSpec {
-        cases: cases::case_plan(options, baseline.as_mut(), !kinds.is_empty())?,
+        cases: cases::case_plan(options, baseline.as_mut(), !kinds.is_empty(), target.is_ours())?,
         baseline,
         deadlines: options.waits.resolve(target.lag_bound(options.recovery), options.bounds.max_staleness),
         restores: Restores::resolve(options, workload, &target)?,

@@ -321,6 +321,22 @@ fn a_select_that_leaves_its_partition_fails_only_the_case_that_fills_another() {
 }
 
 #[test]
+#[ignore = "long"]
+fn stale_descriptions_neither_cause_nor_hide_a_finding() {
+    let directory = tempfile::tempdir().unwrap();
+    let store = Store::start(&["--nodes", "1"]);
+
+    for (quirk, expected) in [("none", 0), ("silent", 0), ("reuses", 1)] {
+        let (mut relay, port) = start_relay(include_str!("../support/stale_relay.py"), &store, &[quirk]);
+        let test = format!("test --endpoint http://127.0.0.1:{port} --workload api {FLOORS}");
+        let text =
+            exits_with(expected, directory.path(), &format!("{test} --case stream/probe/enabled-again"));
+        assert_eq!(text.contains("wrong-stream-content"), expected == 1, "{quirk}: {text}");
+        relay.wait().unwrap();
+    }
+}
+
+#[test]
 fn a_gate_needs_no_more_requests_than_its_recorded_cases() {
     let directory = tempfile::tempdir().unwrap();
     let here = directory.path();
@@ -335,6 +351,38 @@ fn a_gate_needs_no_more_requests_than_its_recorded_cases() {
     assert!(given.contains("--min-ok requires 500"), "{given}");
     let first_update = exits_with(3, here, &format!("{test} --baseline new.json --baseline-update"));
     assert!(first_update.contains("--min-ok requires 500"), "{first_update}");
+}
+
+#[test]
+fn an_endpoint_gets_hazards_only_by_name_even_if_its_baseline_records_them() {
+    let directory = tempfile::tempdir().unwrap();
+    let here = directory.path();
+    let hazard = "hazard/copy-into-itself/expression";
+    let baseline = json!({"workloads": {"api": {"recorded": ["connective/or/010/put/legacy", hazard]}}});
+    fs::write(here.join("b.json"), baseline.to_string()).unwrap();
+    let store = Store::start(&["--nodes", "1"]);
+    let endpoint = format!("--endpoint {}", store.url());
+
+    for (options, expected, is_sent) in [
+        (format!("{endpoint} --baseline b.json --time 1s"), 0, false),
+        (format!("{endpoint} --case *copy-into-itself*"), 3, false),
+        (format!("{endpoint} --case hazard/copy*"), 0, true),
+        ("--nodes 1 --case *copy-into-itself*".to_owned(), 0, true),
+    ] {
+        let printed = exits_with(expected, here, &format!("test --workload api {FLOORS} {options}"));
+        assert_eq!(printed.contains("known to crash servers"), !is_sent, "{options}: {printed}");
+        assert_eq!(
+            report(here, "history.jsonl").contains(&format!(r#""case":"{hazard}""#)),
+            is_sent,
+            "{options}"
+        );
+    }
+
+    // The hazard's outcome stays, and does not keep the baseline at the first revision of the rules.
+    let update = "--baseline b.json --baseline-update --case connective/or/010/put/*";
+    exits_with(0, here, &format!("test --workload api {FLOORS} {endpoint} {update}"));
+    let record = api_record(&here.join("b.json"));
+    assert!(record.recorded.contains(hazard) && record.revision > Some(1), "{record:?}");
 }
 
 #[test]
@@ -370,6 +418,7 @@ fn an_update_without_a_time_records_the_whole_sweep_which_the_store_passes() {
 
     exits_with(0, here, &format!("{test} --baseline-update"));
     let record = api_record(&here.join("b.json"));
-    assert_eq!(record.recorded.len(), exits_with(0, here, "list cases").lines().count());
+    let listed = exits_with(0, here, "list cases");
+    assert_eq!(record.recorded.len(), listed.lines().filter(|id| !id.starts_with("hazard/")).count());
     assert!(record.failures.is_empty(), "{:#?}", record.failures);
 }

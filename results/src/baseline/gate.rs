@@ -4,10 +4,10 @@
 //! The *sweep* is the fixed list of cases, as opposed to random ones. A baseline is *strict* if it has the whole sweep and no
 //! violation, so that any violation is new. A *hazard* is a case that is known to crash some servers.
 //!
-//! Every recorded case must finish, and the run then needs no other requests, unless `--min-ok` is given. A gate on `api`
-//! without any recorded case is vacuous. A run that shows a known anomaly need not reach `--min-exposure` or
-//! `--min-sensitivity`. A feature that the run's options leave out is not compared. A run stores its part of the
-//! baseline, so `growler check` needs no other file.
+//! Every recorded case must finish, except the hazards that the run withholds, and the run then needs no other requests, unless
+//! `--min-ok` is given. A gate on `api` without any such case is vacuous. A run that shows a known anomaly need not reach
+//! `--min-exposure` or `--min-sensitivity`. A feature that the run's options leave out is not compared. A run stores its part
+//! of the baseline, so `growler check` needs no other file.
 
 use std::collections::BTreeSet;
 
@@ -94,10 +94,11 @@ impl Gate {
     }
 
     /// Restricts the comparison to the `selected` case ids. If none of them is recorded, the baseline then counts as missing,
-    /// unless it lists them all as skipped or unsupported.
-    pub fn select(&mut self, selected: &BTreeSet<String>) {
-        let all = self.record.recorded.union(&self.record.unsupported);
-        self.unselected = all.filter(|id| !selected.contains(*id)).count();
+    /// unless it lists them all as skipped or unsupported. The baseline need not have the `withheld` cases, which no update sends.
+    pub fn select(&mut self, selected: &BTreeSet<String>, withheld: &BTreeSet<String>) {
+        let Record { recorded, skip, unsupported, .. } = &self.record;
+        let all: BTreeSet<_> = recorded.union(unsupported).chain(withheld.difference(skip)).collect_tree();
+        self.unselected = all.iter().filter(|id| !selected.contains(**id)).count();
         self.record.retain_outcomes(|id| selected.contains(id));
 
         // If no selected case is recorded, the baseline counts as missing, unless all are skipped or unsupported. An update would
@@ -253,16 +254,18 @@ impl Gate {
         if self.written {
             covered.extend(observed.recorded.union(&observed.unsupported));
         }
-        // Hazards that are not sent to a remote endpoint count as covered, because no update could add them.
+        // Hazards that the run withholds count as covered, because no update could add them.
         let withheld = case_outcomes(evaluation).filter(|case| case.status == CaseStatus::Skipped);
-        covered.extend(withheld.map(|case| &case.id));
+        let withheld: BTreeSet<&String> = withheld.map(|case| &case.id).collect_tree();
+        covered.extend(&withheld);
         let lacking = self.sweep.saturating_sub(covered.len() + self.unselected);
 
-        let missing = recorded.difference(&observed.recorded).cloned();
+        let missing = recorded.difference(&observed.recorded).filter(|id| !withheld.contains(id)).cloned();
         let (mut unsupported, undecided): (Vec<_>, _) =
             missing.partition(|id| observed.unsupported.contains(id));
         // Revision 1 recorded the cases of a missing operation as failures.
         unsupported.retain(|id| !self.update || !self.record.failures.contains_key(id));
+        let compares_nothing = !recorded.is_empty() && recorded.iter().all(|id| withheld.contains(id));
         let is_outdated = self.record.rules_revision() < RULES_REVISION;
         let is_renewed = self.written && self.unselected == 0;
 
@@ -276,7 +279,7 @@ impl Gate {
             retired: self.retired,
             outdated: is_outdated && !recorded.is_empty() && !is_renewed,
             workload: self.workload.clone(),
-            recorded: self.recorded,
+            recorded: self.recorded && !compares_nothing,
             file: self.file.clone(),
             update: self.update,
             written: self.written,

@@ -72,7 +72,7 @@ fn cases_that_used_to_pass_come_first() {
 #[test]
 fn a_pattern_narrows_the_comparison_but_not_the_file() {
     let mut gate = Gate::new("b.json".to_owned(), "w", Some(record(&cases("a b c"))), &SWEEP.into());
-    gate.select(&["a".to_owned()].into());
+    gate.select(&["a".to_owned()].into(), &[].into());
     for (now, verdict) in [("a", Pass), ("a=1", Violation), ("a=undecided", Unknown)] {
         let results = Results::decide(&VerdictInput { baseline: Some(gate.clone()), ..cases(now) }, &admits);
         assert_eq!((results.verdict, results.baseline.unwrap().lacking), (verdict, 0), "{now}");

@@ -51,20 +51,27 @@ fn advice_on_id(id: &str) -> String {
 }
 
 /// Builds the `CasePlan`, which says which cases `api` runs, skips and records, from `--case` and the baseline. A pattern also
-/// narrows `gate` to its cases. Fails if `--case` matches nothing or conflicts with another option.
+/// narrows `gate` to its cases. `owns_nodes` says that growler runs all the nodes. Fails if `--case` matches nothing or conflicts
+/// with another option.
 pub(super) fn case_plan(
     options: &TestOptions,
     mut gate: Option<&mut Gate>,
     has_faults: bool,
+    owns_nodes: bool,
 ) -> anyhow::Result<CasePlan> {
-    let mut plan =
-        CasePlan { extent: extent(options), concurrency: options.concurrency, ..CasePlan::default() };
+    let mut plan = CasePlan {
+        extent: extent(options),
+        concurrency: options.concurrency,
+        owns_nodes,
+        ..CasePlan::default()
+    };
     if let Some(case) = &options.case {
         ensure!(options.workload == API, "--case needs --workload {API}");
         select(case, options, &mut plan)?;
     }
     if let Some((gate, selected)) = gate.as_deref_mut().zip(plan.selected.as_ref()) {
-        gate.select(selected);
+        let withheld = sweep_ids().filter(|id| is_hazard(id) && !plan.allows_hazards());
+        gate.select(selected, &withheld.map(str::to_owned).collect());
     }
 
     // Record the outcomes even without a baseline, since the run may become one as part of an `audit.json`.
@@ -91,9 +98,9 @@ pub(super) fn case_plan(
 }
 
 fn select(case: &str, options: &TestOptions, plan: &mut CasePlan) -> anyhow::Result<()> {
+    plan.requests_hazards = expand_case_pattern(case).is_ok_and(|all| all.iter().any(|one| is_hazard(one)));
     if is_pattern(case) {
         plan.selected = Some(matching_cases(case).map_err(|error| anyhow!("--case: {error}"))?);
-        plan.requests_hazards = is_hazard(case);
         return Ok(());
     }
 
@@ -139,7 +146,7 @@ mod tests {
 
     fn plan(words: &str) -> anyhow::Result<CasePlan> {
         let words = Vec::from_iter(format!("--workload api {words}").split_whitespace().map(str::to_owned));
-        case_plan(&Arguments::parse(&words)?.options()?, None, false)
+        case_plan(&Arguments::parse(&words)?.options()?, None, false, false)
     }
 
     #[test]
@@ -179,7 +186,15 @@ mod tests {
 
     #[test]
     fn only_a_pattern_that_names_hazards_requests_them() {
-        assert!(plan("--case hazard/*").unwrap().requests_hazards);
-        assert!(!plan("--case *").unwrap().requests_hazards);
+        for (case, is_named) in [
+            ("hazard/*", true),
+            ("hazard/copy-into-itself/expression", true),
+            ("{stream,hazard}/*", true),
+            ("*", false),
+            ("*copy*", false),
+            ("*/copy-into-itself/expression", false),
+        ] {
+            assert_eq!(plan(&format!("--case {case}")).unwrap().allows_hazards(), is_named, "{case}");
+        }
     }
 }

@@ -14,6 +14,7 @@ use growler_checker::internal::api::{
 
 use super::generator::invocation_of;
 use super::grammar::{Pool, Round, Toggle, numbered};
+use super::hazard;
 use crate::generator::prelude::*;
 use crate::generator::refused_by_cap;
 
@@ -78,7 +79,7 @@ impl ConcurrentGenerator {
 }
 
 impl SharedItem {
-    /// A request that is probably valid, and has a specified result.
+    /// A request that is probably valid, has a specified result, and is not known to crash servers.
     fn request(&mut self) -> Request {
         let (schema, key) = (Arc::clone(&self.round.pools[0].schema), self.round.pools[0].keys[0].clone());
         let guess = self.guess.as_ref();
@@ -87,7 +88,9 @@ impl SharedItem {
             (transition(&schema, Some(guess), &request, None), request)
         });
         let (next, request) = drawn
-            .find(|(next, _)| !matches!(next, Transition::Unspecified | Transition::Invalid))
+            .find(|(next, request)| {
+                !matches!(next, Transition::Unspecified | Transition::Invalid) && !hazard::may_crash(request)
+            })
             .unwrap_or_else(|| {
                 (Transition::Changed(None), Call::Write(Write::new(&schema.name, key, Change::Delete)).into())
             });
@@ -139,5 +142,30 @@ impl Generator for ConcurrentGenerator {
 
     fn finish(&mut self) {
         self.is_finishing = true;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::builtin::api::tables;
+
+    #[test]
+    fn no_request_may_crash_a_server() {
+        let mut generator = ConcurrentGenerator {
+            schemas: tables::shared().into_iter().map(Arc::new).collect(),
+            rng: ChaCha8Rng::seed_from_u64(1),
+            items: Vec::new(),
+            requests_per_item: REQUESTS_PER_ITEM,
+            unread: VecDeque::new(),
+            reading: Vec::new(),
+            is_finishing: false,
+        };
+        for _ in 0..100 {
+            let mut item = generator.fresh_item();
+            for request in (0..30).map(|_| item.request()) {
+                assert!(!hazard::may_crash(&request), "{}", request.short_summary());
+            }
+        }
     }
 }

@@ -102,8 +102,7 @@ impl Selection {
             notes.push(Note::new(NoteKind::NotTested, format!("{} (not offered)", operations.join(", "))));
         }
         if self.selected().any(|case| self.is_withheld(case)) {
-            let text =
-                "cases that are known to crash servers (--case 'hazard/*' sends them to a remote endpoint)";
+            let text = "cases that are known to crash servers (--case 'hazard/*' sends them)";
             notes.push(Note::new(NoteKind::NotTested, text));
         }
         if self.server.is_remote && self.plan.concurrency.is_none() && self.plan.only.is_none() {
@@ -156,9 +155,8 @@ impl Selection {
         (self.plan.only.is_none() && self.plan.skipped.contains(&case.id)) || self.is_withheld(case)
     }
 
-    /// Others may depend on a remote server, so nobody should crash it unawares.
     fn is_withheld(&self, case: &ApiCase) -> bool {
-        self.server.is_remote && case.is_hazard() && !self.plan.requests_hazards && !self.is_owed(case)
+        case.is_hazard() && !self.plan.allows_hazards()
     }
 
     fn is_supported(&self, case: &ApiCase) -> bool {
@@ -295,18 +293,38 @@ mod tests {
     }
 
     #[test]
-    fn a_remote_endpoint_gets_hazards_only_on_request_or_from_its_baseline() {
-        let hazards = |plan: CasePlan, is_remote| {
-            let plan = CasePlan { is_recording: true, ..plan };
-            let cases = selection(&plan, &Server { is_remote, ..Server::default() }).cases(1);
-            cases.iter().filter(|case| case.is_hazard()).count()
-        };
-        let recorded = ["hazard/copy-into-itself/expression".to_owned()].into();
+    fn only_own_nodes_get_hazards_unless_they_are_requested() {
+        let id = "hazard/copy-into-itself/expression";
+        let listed = || BTreeSet::from([id.to_owned()]);
+        let recording = || CasePlan { is_recording: true, ..CasePlan::default() };
 
-        assert_eq!(hazards(CasePlan::default(), false), 5);
-        assert_eq!(hazards(CasePlan::default(), true), 0);
-        assert_eq!(hazards(CasePlan { recorded, ..CasePlan::default() }, true), 1);
-        assert_eq!(hazards(CasePlan { requests_hazards: true, ..CasePlan::default() }, true), 5);
+        // The plan, and the hazards that it sends to growler's own nodes and to any others.
+        for (plan, own, foreign) in [
+            (recording(), 5, 0),
+            (CasePlan { recorded: listed(), ..recording() }, 5, 0),
+            (CasePlan { suspects: listed(), ..recording() }, 5, 0),
+            (CasePlan { selected: Some(listed()), ..recording() }, 1, 0),
+            (CasePlan { recorded: listed(), ..CasePlan::default() }, 1, 0),
+            (CasePlan { requests_hazards: true, ..CasePlan::default() }, 5, 5),
+        ] {
+            for (owns_nodes, expected) in [(true, own), (false, foreign)] {
+                let selection = selection(&CasePlan { owns_nodes, ..plan.clone() }, &Server::default());
+                let sent = selection.cases(1).iter().filter(|case| case.is_hazard()).count();
+                assert_eq!(sent, expected, "{:?}", selection.plan);
+
+                let is_noted = selection.notes().iter().any(|note| note.to_string().contains("hazard/*"));
+                assert_eq!(is_noted, sent == 0);
+                assert_eq!(selection.manifest().skipped.contains(&id.into()), sent == 0);
+            }
+        }
+    }
+
+    #[test]
+    fn no_other_case_has_a_request_that_may_crash_a_server() {
+        let random = Vec::from_iter((0..300).map(random::case));
+        let others = sweep::cases().iter().chain(&random).filter(|case| !case.is_hazard());
+        let risky = others.filter(|case| case.steps.iter().any(super::super::hazard::may_crash));
+        assert_eq!(Vec::from_iter(risky.map(|case| case.id.as_str())), [""; 0]);
     }
 
     #[test]
