@@ -30,6 +30,7 @@ mod timeline;
 mod tracks;
 mod wall_clock;
 
+use std::io::Read;
 use std::path::{Path, PathBuf};
 
 use growler_checker::history::History;
@@ -44,7 +45,7 @@ use crate::analysis::{bare_history, meaning};
 use crate::baseline;
 use crate::files::contents::{Abridged, Contents, FaultSource, ReportError, open_with, with_shown};
 use crate::files::recording::{Reading, Recording};
-use crate::files::run::{RunFolder, replace_file};
+use crate::files::run::{RunError, RunFolder, replace_file};
 use crate::files::test_file::Timings;
 use crate::summary::{self, data::Summary};
 use crate::text::escape;
@@ -110,11 +111,23 @@ pub(crate) fn build_from(
     summary: &Summary,
     run: &RunFolder,
 ) -> Result<PathBuf, ReportError> {
+    // Without `test.json`, the directory may be the user's own, and only hold a history.
+    if contents.test.is_none() && is_foreign_page(&run.index_html()) {
+        return Err(RunError::InTheWay { path: run.index_html() }.into());
+    }
+
     let started = contents.test.as_ref().and_then(|test| test.timings.started.parse().ok());
     let page = render(contents, summary, &run.path().to_string_lossy(), started)?;
     contents.verify(run.path())?;
     run.write_bytes(&run.index_html(), page.as_bytes())?;
     Ok(run.index_html())
+}
+
+/// Whether a file exists at `path` that lacks the title of growler's reports.
+fn is_foreign_page(path: &Path) -> bool {
+    let mut head = Vec::new();
+    let read = std::fs::File::open(path).and_then(|file| file.take(4096).read_to_end(&mut head));
+    read.is_ok() && !String::from_utf8_lossy(&head).contains("– growler</title>")
 }
 
 /// Writes to `to` the report of a history `file` that belongs to no run directory, with the results of `growler check`.

@@ -1,6 +1,7 @@
 //! The folder of a run: made for one run only, found again, its files replaced whole.
 
 use std::fs;
+use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 
 use growler_results::plan::PlanFile;
@@ -49,6 +50,58 @@ fn a_latest_that_is_a_plain_file_is_followed() {
     fs::remove_file(out.path().join("latest")).unwrap();
     fs::write(out.path().join("latest"), "t/20261121T030405.000Z\n").unwrap();
     assert_eq!(RunFolder::open(&out.path().join("latest")).unwrap(), run);
+}
+
+#[test]
+fn only_growlers_own_latest_is_replaced() {
+    let link = |target: &'static str| move |path: &Path| std::os::unix::fs::symlink(target, path).unwrap();
+    let file = |text: &'static str| move |path: &Path| fs::write(path, text).unwrap();
+    let rows: [(&dyn Fn(&Path), bool); 9] = [
+        (&link("gone/20250102T030405.678Z"), true),
+        (&link("a-b/20250102T030405.678Z-02"), true),
+        (&file("t/20250102T030405.678Z\n"), true),
+        (&file("global_step4000"), false),
+        (&file(""), false),
+        (&link("checkpoints/4000"), false),
+        (&link("/pinned/t/20250102T030405.678Z"), false),
+        (&|path| fs::create_dir(path).unwrap(), false),
+        (&|path| nix::unistd::mkfifo(path, nix::sys::stat::Mode::S_IRWXU).unwrap(), false),
+    ];
+
+    for (row, (make, is_own)) in rows.into_iter().enumerate() {
+        let out = tempfile::tempdir().unwrap();
+        let latest = out.path().join("latest");
+        make(&latest);
+        let before = latest.symlink_metadata().unwrap().ino();
+
+        match RunFolder::create(out.path(), "t", moment("2026-11-21T03:04:05Z")) {
+            Ok(run) => {
+                assert!(is_own, "{row}");
+                assert_eq!(latest.canonicalize().unwrap(), run.path().canonicalize().unwrap());
+            }
+            Err(error) => {
+                assert!(!is_own && error.to_string().contains("move it"), "{row}: {error}");
+                assert_eq!(latest.symlink_metadata().unwrap().ino(), before);
+                assert_eq!(out.path().read_dir().unwrap().count(), 1, "nothing is left behind");
+            }
+        }
+    }
+}
+
+#[test]
+fn the_report_of_a_bare_history_replaces_only_an_earlier_report() {
+    let directory = tempfile::tempdir().unwrap();
+    let history = r#"{"index":0,"time":0,"process":0,"type":"invoke","f":"read"}"#;
+    fs::write(directory.path().join("history.jsonl"), format!("{history}\n")).unwrap();
+    let run = RunFolder::open(directory.path()).unwrap();
+
+    growler_results::report::build(&run).unwrap();
+    growler_results::report::build(&run).unwrap();
+
+    fs::write(run.index_html(), "<title>Mine</title>").unwrap();
+    let error = growler_results::report::build(&run).unwrap_err();
+    assert!(error.to_string().contains("in the way"), "{error}");
+    assert_eq!(fs::read_to_string(run.index_html()).unwrap(), "<title>Mine</title>");
 }
 
 #[test]

@@ -2,7 +2,8 @@
 //!
 //! `<out>/<test name>/<start time>/` belongs to one run. Creating it succeeds for exactly one caller, so two runs that start
 //! in the same millisecond get different directories. `<out>/latest` names the newest run. It is a symbolic link, but a
-//! plain file that holds the path is accepted too.
+//! plain file that holds the path is accepted too. Anything else of that name is the user's. No directory is created then,
+//! because commands that are given `<out>/latest` would not get the new run.
 //!
 //! `<out>` may be world-writable, so another user's files are never followed or replaced. Their link in place of a test's
 //! directory is an error, a temporary name that is taken is skipped, and their `latest` is left alone.
@@ -38,6 +39,9 @@ use crate::verdict::Verdict;
 
 const LATEST: &str = "latest";
 
+/// The name of a run's directory. It may get a suffix such as `-02`.
+const START_FORMAT: &str = "%Y%m%dT%H%M%S.%3fZ";
+
 /// A run directory (`docs/reference/interface.md#run-directory`).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RunFolder {
@@ -64,6 +68,12 @@ pub enum RunError {
     )]
     NotARun {
         /// The path as given.
+        path: PathBuf,
+    },
+    /// Something that growler did not make has the name of a file that it would replace.
+    #[error("{} is in the way, and growler did not make it; move it, or use another directory", path.display())]
+    InTheWay {
+        /// The user's file, link or directory.
         path: PathBuf,
     },
     /// The test's name cannot be used as a directory name.
@@ -102,7 +112,7 @@ impl RunError {
     pub fn verdict(&self) -> Verdict {
         match self {
             Self::Io { source, .. } if source.kind() == io::ErrorKind::NotFound => Verdict::Usage,
-            Self::Io { .. } => Verdict::Environment,
+            Self::Io { .. } | Self::InTheWay { .. } => Verdict::Environment,
             Self::NotARun { .. } | Self::TestName { .. } | Self::Malformed { .. } | Self::Newer { .. } => {
                 Verdict::Usage
             }
@@ -121,7 +131,8 @@ impl RunFolder {
     /// Characters in the name other than letters, digits and `-_.` become `-`.
     ///
     /// # Errors
-    /// [`RunError::Io`] when a directory or the link cannot be created, [`RunError::TestName`] when the name is not usable.
+    /// [`RunError::Io`] when a directory or the link cannot be created, [`RunError::TestName`] when the name is not usable,
+    /// [`RunError::InTheWay`] when `<out>/latest` is not growler's link.
     pub fn create(out: &Path, test_name: &str, started: jiff::Timestamp) -> Result<Self, RunError> {
         create_folder(out, test_name, started).map(|path| Self { path })
     }
@@ -136,11 +147,7 @@ impl RunFolder {
         let folder = if meta.is_dir() {
             path.to_owned()
         } else if path.file_name().is_some_and(|name| name == LATEST) {
-            let mut target = String::new();
-            let link =
-                fs::File::open(path).and_then(|file| file.take(PATH_BYTES_MAX).read_to_string(&mut target));
-            link.map_err(io_error("read", path))?;
-            path.with_file_name(target.trim())
+            path.with_file_name(read_flattened_link(path).map_err(io_error("read", path))?)
         } else {
             path.parent().unwrap_or(Path::new("")).to_owned()
         };
@@ -335,6 +342,11 @@ pub(crate) fn real(path: &Path) -> PathBuf {
 /// suffix is added: `-02`, `-03`, and so on.
 pub(crate) fn create_folder(out: &Path, name: &str, started: jiff::Timestamp) -> Result<PathBuf, RunError> {
     let name = folder_name(name)?;
+    let link = out.join(LATEST);
+    if !may_replace_latest(out) && !is_foreign(&link) {
+        return Err(RunError::InTheWay { path: link });
+    }
+
     let tests = out.join(&name);
     if tests.is_symlink() && is_foreign(&tests) {
         let why =
@@ -342,7 +354,7 @@ pub(crate) fn create_folder(out: &Path, name: &str, started: jiff::Timestamp) ->
         return Err(io_error("create", &tests)(why));
     }
     fs::create_dir_all(&tests).map_err(io_error("create", &tests))?;
-    let moment = started.strftime("%Y%m%dT%H%M%S.%3fZ").to_string();
+    let moment = started.strftime(START_FORMAT).to_string();
     let mut start = moment.clone();
     let mut attempt = 1;
     loop {
@@ -420,7 +432,38 @@ fn is_foreign(path: &Path) -> bool {
     path.symlink_metadata().is_ok_and(|found| found.uid() != nix::unistd::geteuid().as_raw())
 }
 
+/// The path in a plain file that stands for a link, as some archives and checkouts leave it.
+fn read_flattened_link(path: &Path) -> io::Result<PathBuf> {
+    let mut target = String::new();
+    fs::File::open(path)?.take(PATH_BYTES_MAX).read_to_string(&mut target)?;
+    Ok(target.trim().into())
+}
+
+/// Whether `<out>/latest` is absent, or is growler's own link. Only that holds `<name>/<start time>`.
+fn may_replace_latest(out: &Path) -> bool {
+    let link = out.join(LATEST);
+    let target = match link.symlink_metadata() {
+        Ok(found) if found.is_symlink() => link.read_link(),
+        Ok(found) if found.is_file() => read_flattened_link(&link),
+        Ok(_) => return false,
+        // If the directory cannot be searched, writing to it fails with the better message.
+        Err(_) => return true,
+    };
+    let is_start = |name: &str| {
+        let time = name.split_once('-').map_or(name, |(time, _)| time);
+        jiff::civil::DateTime::strptime(START_FORMAT, time).is_ok()
+    };
+    target.is_ok_and(|target| {
+        target.to_str().and_then(|target| target.split_once('/')).is_some_and(|(_, start)| is_start(start))
+    })
+}
+
+/// Points `<out>/latest` at `target`, unless something that growler did not make has that name.
 pub(crate) fn point_latest(out: &Path, target: &Path) -> Result<(), RunError> {
+    if !may_replace_latest(out) {
+        return Ok(());
+    }
+
     let link = out.join(LATEST);
     let (temporary, ()) = make_beside(&link, |path| std::os::unix::fs::symlink(target, path))
         .map_err(io_error("write", &link))?;

@@ -67,7 +67,7 @@ impl SuiteFolder {
 
     /// Prepares a directory from [`Self::newest_first`] for more runs, even if it was restored from an archive: creates missing
     /// subdirectories, deletes `runs/latest` if it is a copy instead of a link, and points `<out>/latest` at this directory
-    /// unless that is a real directory.
+    /// unless that is not growler's link.
     ///
     /// # Errors
     /// [`RunError::Io`] when a directory or `<out>/latest` cannot be made.
@@ -79,11 +79,8 @@ impl SuiteFolder {
             fs::remove_dir_all(&copy).map_err(io_error("remove", &copy))?;
         }
         match self.path.ancestors().nth(2) {
-            // If `<out>/latest` is a real directory, leave it: nothing outside the suite's directory is removed.
-            Some(out) if !is_directory(&out.join("latest")) => {
-                point_latest(out, self.path.strip_prefix(out).unwrap_or(&self.path))
-            }
-            _ => Ok(()),
+            Some(out) => point_latest(out, self.path.strip_prefix(out).unwrap_or(&self.path)),
+            None => Ok(()),
         }
     }
 

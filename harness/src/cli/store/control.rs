@@ -3,7 +3,7 @@
 use std::fs::{self, Permissions};
 use std::io;
 use std::net::SocketAddr;
-use std::os::unix::fs::PermissionsExt;
+use std::os::unix::fs::{FileTypeExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -77,7 +77,9 @@ impl Listener {
     /// directory's locks, so only a killed store can have left one.
     pub(super) fn bind(data: &Path) -> io::Result<Self> {
         let socket = data.join(SOCKET);
-        let _ = fs::remove_file(&socket);
+        if socket.symlink_metadata().is_ok_and(|found| found.file_type().is_socket()) {
+            let _ = fs::remove_file(&socket);
+        }
         let listener = Self { listener: with_socket(data, SOCKET, UnixListener::bind)?, socket };
         fs::set_permissions(&listener.socket, Permissions::from_mode(0o600))?;
         Ok(listener)
