@@ -8,7 +8,7 @@ set -euo pipefail
 [ $# = 2 ] || { echo "usage: run.sh IMAGE SUITE.toml" >&2; exit 254; }
 here=$(dirname "$0")
 image=$1
-# New each time: --resume would otherwise take an earlier run's results for its own.
+# New each time: the merge would otherwise count an earlier run's shards too.
 name=growler-$(date -u +%Y%m%d-%H%M%S)-$RANDOM
 
 # Creates a job, waits for its end, and sets `conditions`. `kubectl wait` cannot wait for either of two conditions.

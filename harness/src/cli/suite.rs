@@ -32,7 +32,7 @@ pub(crate) struct SuiteCommand {
     #[arg(long, value_name = "I/N")]
     shard: Option<Shard>,
 
-    /// Continue the newest suite or shard of this name in the output directory, if there is one
+    /// Continue the newest suite or shard of this name in the output directory, if it is unfinished
     #[arg(long)]
     resume: bool,
 

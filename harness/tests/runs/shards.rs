@@ -214,7 +214,24 @@ fn a_violation_in_the_history_of_a_killed_run_survives_resuming() {
     assert_eq!(directory_of(&suite, 0).canonicalize().unwrap(), killed);
     assert_eq!(json(&killed.join("results.json"))["verdict"], "violation");
     assert!(killed.join("index.html").is_file());
-    place.expect(resume, 1, &["nothing is left to run"]);
+}
+
+#[test]
+fn a_finished_suite_starts_afresh() {
+    let place = Place::new("[[test]]\nname = \"a\"\n");
+    let resume = "suite s.toml --shard 1/1 --out a --resume";
+    let first = place.expect(resume, 0, &["starting afresh"]);
+    let record = fs::read(first.join("suite.json")).unwrap();
+
+    // Another `parallel` would be an error if the suite were continued.
+    let second = place.expect(&format!("{resume} --parallel 1"), 0, &["starting afresh", "begin 1/1"]);
+    assert_ne!(first, second);
+    assert_eq!(fs::read(first.join("suite.json")).unwrap(), record);
+
+    edit(&second.join("suite.json"), |suite| forget(suite, 0));
+    place.expect("merge a --out m", 4, &["shard 1/1 is unfinished"]);
+    assert_eq!(place.expect(&format!("{resume} --parallel 1"), 0, &["resumed: 0 of 1"]), second);
+    place.expect("merge a --out m", 0, &[]);
 }
 
 #[test]
@@ -250,7 +267,7 @@ fn an_environment_error_is_repeated_and_yields_only_to_a_later_result() {
     // The cluster's node starts only once the file `up` exists.
     let place = Place::new("");
     let head = HEAD.replace("nodes = 1\n", "").replace("parts", "части-1");
-    fs::write(place.path("s.toml"), head + "[[test]]\nname = \"a\"\noptions.cluster = \"c.toml\"\n").unwrap();
+    fs::write(place.path("s.toml"), head + "[[test]]\nname = \"a\"\noptions.cluster = \"c.toml\"\n[[test]]\nname = \"b\"\noptions.nodes = 1\n").unwrap();
     let run = format!(
         "test -e {} && XDG_STATE_HOME={} exec {} store node -q --name n1 --client {{{{ address.client }}}} --listen {{{{ address.peer }}}} --data {{{{ data }}}}",
         place.path("up").display(),
@@ -266,8 +283,9 @@ fn an_environment_error_is_repeated_and_yields_only_to_a_later_result() {
         suite["started"] = json!("2999-01-01T00:00:00Z");
         suite["rows"][0]["runs"][0]["run"] = Value::Null;
     });
-    // As an earlier release left it.
+    // As an earlier release left it when it was killed.
     edit(&first.join("suite.json"), |suite| {
+        forget(suite, 1);
         suite["versions"] = json!({"growler": "0.1.0"});
     });
     fs::rename(place.path("a/части-1"), place.path("a/------1")).unwrap();

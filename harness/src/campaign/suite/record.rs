@@ -85,6 +85,11 @@ pub(super) fn is_final(row: &Row, run: &Run) -> bool {
     }
 }
 
+/// Whether every run of a suite or shard has a result, even if that is an environment error.
+pub(super) fn has_all_results(suite: &SuiteFile) -> bool {
+    suite.rows.iter().all(|row| row.runs.iter().all(|run| is_final(row, run)))
+}
+
 /// Whether only the environment failed, so that a later attempt may replace this result. A row may also expect that.
 pub(super) fn is_repeatable(row: &Row, run: &Run) -> bool {
     run.verdict == Some(Verdict::Environment) && counts_as(row, run) == Some(Verdict::Environment)

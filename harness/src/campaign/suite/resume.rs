@@ -1,7 +1,9 @@
 //! Finds the suite that `--resume` continues, and keeps every other process out of it.
 //!
+//! A suite that has all its results is never continued, because they may be from an earlier revision of the system.
+//!
 //! Changed rows, seeds, shard count or `parallel`, and another build of growler, are usage errors. A `suite.json` that
-//! names no build is resumed and merged with a warning. With nothing to repeat, resuming returns the suite's verdict.
+//! names no build is resumed and merged with a warning.
 //!
 //! Resuming repeats only the runs that are unfinished or ended as `environment`, and never one with a violation.
 
@@ -34,20 +36,20 @@ pub(super) fn lock(folder: &SuiteFolder) -> Result<File, TryLockError> {
     file.try_lock().map(|()| file)
 }
 
-/// The newest suite in `out` with the name and shard number of `planned`, locked.
+/// The newest suite in `out` with the name and shard number of `planned`, locked. `None` if that has finished.
 pub(super) fn find(out: &Path, planned: &SuiteFile) -> Result<Option<Earlier>, CommandError> {
     let index = |suite: &SuiteFile| suite.shard.map(|shard| shard.index);
     for folder in SuiteFolder::newest_first(out, &planned.name).environment()? {
         // One that cannot be read may be this shard, and may have failed.
         let found = folder.read().context("cannot resume").usage()?;
-        if found.is_some_and(|found| index(&found) == index(planned) && found.merge.is_none()) {
-            return open(folder, planned).map(Some);
+        if let Some(found) = found.filter(|found| index(found) == index(planned) && found.merge.is_none()) {
+            return if record::has_all_results(&found) { Ok(None) } else { open(folder, planned) };
         }
     }
     Ok(None)
 }
 
-fn open(folder: SuiteFolder, planned: &SuiteFile) -> Result<Earlier, CommandError> {
+fn open(folder: SuiteFolder, planned: &SuiteFile) -> Result<Option<Earlier>, CommandError> {
     let refusal = format!("cannot resume {}", folder.path().display());
     let lock = lock(&folder).map_err(|e| match e {
         TryLockError::WouldBlock => anyhow!("{refusal}: another process is running it"),
@@ -56,6 +58,9 @@ fn open(folder: SuiteFolder, planned: &SuiteFile) -> Result<Earlier, CommandErro
     let lock = lock.environment()?;
     // Its last owner may have written since it was found.
     let suite = folder.read().usage()?.with_context(|| format!("{refusal}: suite.json is gone")).usage()?;
+    if record::has_all_results(&suite) {
+        return Ok(None);
+    }
     record::check(&suite).with_context(|| format!("{refusal}: suite.json was edited")).usage()?;
     if let Some(difference) = difference(&suite, planned) {
         let remedy = "restore that, or start again without --resume";
@@ -66,7 +71,7 @@ fn open(folder: SuiteFolder, planned: &SuiteFile) -> Result<Earlier, CommandErro
     }
     wait_for_runs(&folder, &suite).context(refusal.clone()).environment()?;
     folder.reopen().context(refusal).environment()?;
-    Ok(Earlier { folder, suite, lock })
+    Ok(Some(Earlier { folder, suite, lock }))
 }
 
 fn difference(earlier: &SuiteFile, planned: &SuiteFile) -> Option<String> {

@@ -26,10 +26,10 @@ use super::{Ready, record, salvage};
 use crate::error::{Blame, CommandError};
 use crate::interrupt::Interrupt;
 use crate::spec::Arguments;
-use crate::terminal::{counted, say, warn};
+use crate::terminal::{counted, say};
 
-/// Runs a suite, whose reports are then to be published. With `resume`, it continues the newest such suite in `out`, if any.
-/// It returns an error only before the first run starts.
+/// Runs a suite, whose reports are then to be published. With `resume`, it continues the newest such suite in `out`, if that is
+/// unfinished. It returns an error only before the first run starts.
 pub(crate) fn run(ready: Ready, out: &Path, resume: bool) -> Result<Reports, CommandError> {
     let earlier = if resume { find(out, &ready.suite)? } else { None };
     if resume && earlier.is_none() {
@@ -135,13 +135,11 @@ fn announce(suite: &SuiteFile, folder: &SuiteFolder, left: Option<usize>) {
     let rows = counted(suite.rows.len(), "row");
     let seeds = counted(suite.seeds.len(), "seed");
     say(&format!("suite {path}: {rows} × {seeds}, {} at a time{shard}", suite.parallel));
-    match left {
-        None => (),
-        Some(0) => warn(&format!(
-            "growler: warning: nothing is left to run: this is the result of the suite started at {}",
-            suite.started
-        )),
-        Some(left) => say(&format!("resumed: {} of {runs} runs have a recorded result to keep", runs - left)),
+    if let Some(left) = left {
+        let (kept, started) = (runs - left, &suite.started);
+        say(&format!(
+            "resumed: {kept} of {runs} runs have a recorded result to keep, from the suite started at {started}"
+        ));
     }
 }
 

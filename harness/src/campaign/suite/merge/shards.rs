@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, bail};
 use growler_results::internal::ResultDirectory;
-use growler_results::suite::{Row, Shard, SuiteFile, SuiteFolder};
+use growler_results::suite::{Shard, SuiteFile, SuiteFolder};
 use growler_results::verdict::Verdict;
 
 use crate::campaign::suite::record;
@@ -87,7 +87,7 @@ pub(super) fn problems(all: &[StoredShard], count: u32) -> Vec<String> {
         [one] => vec![format!("shard {one} is missing")],
         several => vec![format!("shards {} are missing", several.join(", "))],
     };
-    for copies in copies.values().filter(|copies| !copies.iter().any(|found| found.is_finished())) {
+    for copies in copies.values().filter(|copies| !is_newest_finished(copies)) {
         problems.extend(copies.last().map(|found| {
             let (shard, path) = (found.shard, found.folder.path().display());
             format!("shard {shard} is unfinished ({path}): continue it with `growler suite --resume`")
@@ -102,10 +102,16 @@ pub(super) fn problems(all: &[StoredShard], count: u32) -> Vec<String> {
     problems
 }
 
+/// Whether the last start of a shard has finished in one of its `copies`, which are oldest first. An earlier start may have
+/// tested another revision of the system, so its passes cannot stand in.
+fn is_newest_finished(copies: &[&StoredShard]) -> bool {
+    let newest = copies.last().map(|found| &found.suite.started);
+    copies.iter().any(|found| Some(&found.suite.started) == newest && found.is_finished())
+}
+
 impl StoredShard {
     fn is_finished(&self) -> bool {
-        let is_final = |row: &Row| row.runs.iter().all(|run| record::is_final(row, run));
-        self.suite.verdict.is_some() && self.suite.rows.iter().all(is_final)
+        self.suite.verdict.is_some() && record::has_all_results(&self.suite)
     }
 
     /// Why it failed although its runs passed, as on a full disk.
