@@ -17,7 +17,7 @@ const EXAMPLES: &str = "Examples:
   growler app -- python3 shop.py
   growler app --junit report.xml -- pytest --junit-xml report.xml
   growler app --port 8000 --set-up ./create-tables.sh -- npm test
-  growler app --deviations default,stale-read --allow short-page:Query:users -- go test -count 1 ./...";
+  growler app --deviations default,slow-table --allow short-page:Query:users -- go test -count 1 ./...";
 
 /// Options of `growler app`.
 #[derive(Debug, Args)]

@@ -93,9 +93,11 @@ fn causes(file: &Value) -> Vec<String> {
 fn a_program_that_relies_only_on_the_documentation_passes_every_deviation() {
     let Some(project) = Project::new() else { return };
     let file = project.test_program(&[], "careful", 0);
+    // The program has no TTL, and its reads are consistent.
+    let idle = ["late-ttl", "stale-read", "index-lag"];
     for kind in file["coverage"].as_array().unwrap() {
         assert_eq!(kind["passed"], kind["possible"], "{kind:#}");
-        assert_eq!(kind["possible"] == 0, kind["kind"] == "late-ttl", "{kind:#}");
+        assert_eq!(kind["possible"] == 0, idle.iter().any(|name| kind["kind"] == *name), "{kind:#}");
     }
     assert_eq!(file["coverage"][4]["possible"], 3, "two transactions, and the second write of their item");
     assert!(
@@ -196,11 +198,12 @@ fn a_command_that_fails_without_deviations_is_flaky() {
 
 #[test]
 #[ignore = "long"]
-fn nothing_lags_unless_it_is_asked_to() {
+fn reads_and_indexes_lag_by_default() {
     let Some(project) = Project::new() else { return };
     project.test_program(&["--deviations", "transient-error"], "reads_its_writes", 0);
-    let file = project.test_program(&["--deviations", "stale-read,index-lag"], "reads_its_writes", 1);
+    let file = project.test_program(&[], "reads_its_writes", 1);
     assert_eq!(causes(&file), ["index-lag Scan", "stale-read GetItem"]);
+    project.test_program(&[], "waits_for_its_write", 0);
 }
 
 #[test]
@@ -416,7 +419,7 @@ fn a_store_deviates_at_random_as_its_seed_decides() {
 
 #[test]
 #[ignore = "long"]
-fn the_example_has_one_bug_of_each_default_kind_and_its_fix_has_none() {
+fn the_example_has_six_bugs_and_its_fix_has_none() {
     let Some(project) = Project::new() else { return };
     if !Command::new("python3").args(["-c", "import boto3"]).stderr(Stdio::null()).status().unwrap().success()
     {

@@ -127,7 +127,7 @@ pub(super) const LATE_TTL: Kind = Kind {
 pub(super) const STALE_READ: Kind = Kind {
     name: "stale-read",
     about: "an eventually consistent read misses the writes of the last second",
-    default: false,
+    default: true,
     revision: 1,
     needs: "a read without ConsistentRead that a write of the last second affects",
     rule: "Reads are eventually consistent by default, and may not reflect a recent write.",
@@ -138,7 +138,7 @@ pub(super) const STALE_READ: Kind = Kind {
 pub(super) const INDEX_LAG: Kind = Kind {
     name: "index-lag",
     about: "a read of a global index misses the writes of the last second",
-    default: false,
+    default: true,
     revision: 1,
     needs: "a read of a global index that a write of the last second affects",
     rule: "Global indexes are updated asynchronously, and have no strongly consistent reads.",

@@ -9,6 +9,7 @@ import uuid
 from pathlib import Path
 
 FINAL_STATUSES = {400}
+FRESH = {"ConsistentRead": True}
 
 
 class Rejected(Exception):
@@ -83,18 +84,18 @@ def careful():
     rest = {"items": [{"PutRequest": {"Item": one}} for one in items], "others": [{"PutRequest": {"Item": item(0, tag="x")}}]}
     while rest:
         rest = call("BatchWriteItem", RequestItems=rest)["UnprocessedItems"]
-    rest, found = {name: {"Keys": [item(0)], "ProjectionExpression": "tag"} for name in ("items", "others")}, []
+    rest, found = {name: {"Keys": [item(0)], "ProjectionExpression": "tag", **FRESH} for name in ("items", "others")}, []
     while rest:
         page = call("BatchGetItem", RequestItems=rest)
         rest, found = page["UnprocessedKeys"], found + sum(page["Responses"].values(), [])
     assert sorted(found, key=str) == [{"tag": {"S": "a"}}, {"tag": {"S": "x"}}], found
     for tag, limit in [("a", {}), ("b", {}), ("a", {"Limit": 2}), ("a", {"Limit": 1})]:
         values = {":p": {"S": "p"}, ":t": {"S": tag}}
-        found = search("Query", KeyConditionExpression="pk = :p", FilterExpression="tag = :t", ExpressionAttributeValues=values, **limit)
+        found = search("Query", KeyConditionExpression="pk = :p", FilterExpression="tag = :t", ExpressionAttributeValues=values, **limit, **FRESH)
         assert list(found) == [one for one in items if one["tag"]["S"] == tag]
-    assert list(search("Scan")) == items
+    assert list(search("Scan", **FRESH)) == items
     # A filter's values may change between pages, and an application may resume after an item of its choice.
-    query = {"TableName": "items", "KeyConditionExpression": "pk = :p", "FilterExpression": "tag <> :now"}
+    query = {"TableName": "items", "KeyConditionExpression": "pk = :p", "FilterExpression": "tag <> :now", **FRESH}
     for start, expected in [({}, items), ({"ExclusiveStartKey": item(0)}, items[1:])]:
         found = []
         while start is not None:
@@ -112,9 +113,9 @@ def careful():
             condition, values[":last"] = f"pk = :p AND sk {sign} :last", page["LastEvaluatedKey"]["sk"]
         assert found == (items if forward else items[::-1])
     # Neither of these can read 1 MB.
-    assert call("Scan", TableName="items", Limit=3)["Items"] == items[:3]
+    assert call("Scan", TableName="items", Limit=3, **FRESH)["Items"] == items[:3]
     values = {":p": {"S": "p"}, ":s": {"S": "1"}}
-    one = call("Query", TableName="items", KeyConditionExpression="pk = :p AND sk = :s", FilterExpression="tag <> :s", ExpressionAttributeValues=values)
+    one = call("Query", TableName="items", KeyConditionExpression="pk = :p AND sk = :s", FilterExpression="tag <> :s", ExpressionAttributeValues=values, **FRESH)
     assert one["Items"] == items[1:2]
     # The write that creates an item cannot conflict.
     call("PutItem", TableName="items", Item=item("touched"))
@@ -175,6 +176,13 @@ def reads_its_writes():
         call("PutItem", TableName="items", Item=item(f"{n}b"))
         assert "Item" in call("GetItem", TableName="items", Key=item(f"{n}b")), "the read is stale"
         assert "Item" in call("GetItem", TableName="items", Key=item(n), ConsistentRead=True)
+
+
+def waits_for_its_write():
+    create()
+    call("PutItem", TableName="items", Item=item(1))
+    while "Item" not in call("GetItem", TableName="items", Key=item(1)):
+        time.sleep(0.2)
 
 
 def follows_one_shard():

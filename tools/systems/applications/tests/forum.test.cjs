@@ -9,7 +9,7 @@ let TableName;
 
 const range = (length) => [...Array(length).keys()];
 const key = (topic, number) => ({ topic: { S: topic }, post: { N: String(number) } });
-const query = (topic) => ({ TableName, KeyConditionExpression: "topic = :t", ExpressionAttributeValues: { ":t": { S: topic } } });
+const query = (topic) => ({ TableName, KeyConditionExpression: "topic = :t", ExpressionAttributeValues: { ":t": { S: topic } }, ConsistentRead: true });
 
 async function post(topic, number, text) {
   await client.putItem({ TableName, Item: { ...key(topic, number), body: { S: text } } });

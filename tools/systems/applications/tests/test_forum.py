@@ -22,7 +22,8 @@ class Forum:
         client.put_item(TableName=self.table, Item={**key(topic, number), "body": {"S": text}})
 
     def query(self, topic):
-        return {"TableName": self.table, "KeyConditionExpression": "topic = :t", "ExpressionAttributeValues": {":t": {"S": topic}}}
+        values = {":t": {"S": topic}}
+        return {"TableName": self.table, "KeyConditionExpression": "topic = :t", "ExpressionAttributeValues": values, "ConsistentRead": True}
 
     def read(self, topic):
         pages = client.get_paginator("query").paginate(**self.query(topic))
