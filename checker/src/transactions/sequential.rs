@@ -75,8 +75,8 @@ impl Check for Sequential {
             match solver::solve(&steps.all, &steps.initial, &mut left) {
                 Answer::Ordered => {
                     findings.blind_spot(
-                        "sequential consistency ignores real time, so it accepts a stale read, and a lost write that \
-                         no process depends on; `growler check --promise linearizable` looks for both",
+                        "sequential consistency ignores real time, so it accepts a stale read, and leaves lost writes to \
+                         the check `durability` of a run; `growler check --promise linearizable` looks for both",
                     );
                     break;
                 }

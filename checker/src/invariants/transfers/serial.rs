@@ -152,7 +152,7 @@ impl Check for SerialOrder {
 
         let Orders { mut findings, left, .. } = orders;
         if self.respects != Respects::RealTime && findings.count() == 0 {
-            findings.blind_spot("this level ignores real time, so it accepts a stale snapshot, and may accept a lost transfer");
+            findings.blind_spot("this level ignores real time, so it accepts a stale snapshot, and leaves lost transfers to the check `durability` of a run");
         }
         findings.stat(Stat::STEPS.name(), budget.steps - left.steps);
         Report { usage: Some(usage), ..findings.report() }
