@@ -142,7 +142,7 @@ pub mod internal {
 /// Runs the `growler` command with the process's own arguments.
 #[must_use]
 pub fn main() -> ExitCode {
-    spec::Secrets::register_environment();
+    spec::secrets::register_environment();
     let arguments = match cli::parse() {
         Ok(arguments) => arguments,
         Err(e) => {

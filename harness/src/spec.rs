@@ -25,7 +25,7 @@ mod planted_bugs;
 mod regions;
 mod resolve;
 mod restores;
-mod secrets;
+pub(crate) mod secrets;
 mod seeds;
 mod target;
 pub(crate) mod toml_file;
@@ -66,7 +66,6 @@ pub(crate) use resolve::cases::{is_pattern, matching_cases};
 pub(crate) use resolve::check_anomalies;
 pub(crate) use resolve::planner::{LONGEST, missing_crash_points};
 pub(crate) use restores::Restores;
-pub(crate) use secrets::Secrets;
 pub(crate) use seeds::{Seeds, any_seed};
 pub(crate) use target::write_order;
 pub(crate) use target::{Endpoints, NodeState, Store, StoreNode, Target, Topology};
@@ -298,24 +297,6 @@ impl TestSpec {
     /// workload's name. `None` for a built-in model.
     pub(crate) fn custom_model(&self) -> Option<&CustomModel> {
         self.external_model.as_ref().or_else(|| self.linked()?.model_named(self.workload.name))
-    }
-
-    /// Collects the secrets that a client or a node may know, and registers them for redaction. They come from `texts` (commands
-    /// and URLs), the environment and the cluster file.
-    pub(crate) fn secrets<'t>(&self, texts: impl Iterator<Item = &'t str>) -> Secrets {
-        let mut secrets = Secrets::of(texts);
-        let Some(file) = self.target.cluster() else { return secrets };
-
-        for node in file.nodes.values() {
-            let start = match &node.lifecycle {
-                Lifecycle::Process(command) => Some(command.as_str()),
-                Lifecycle::Commands(commands) => Some(commands.start.as_str()),
-                Lifecycle::Agent(keys) => Some(keys.start.as_str()),
-                Lifecycle::Attached => None,
-            };
-            secrets = secrets.with(&Secrets::of(start.into_iter())).with_environment(&node.env);
-        }
-        secrets.with(&file.vars.secrets())
     }
 
     /// The name of the test, such as `leader-register`: the kind of system, the workload and any planted bugs. It is the first

@@ -57,6 +57,7 @@ mod resharding;
 mod routes;
 mod scenarios;
 mod schemas;
+mod secrets;
 mod services;
 mod shards;
 mod shortages;

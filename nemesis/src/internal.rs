@@ -31,6 +31,7 @@ pub use crate::platform::proc_stat::ProcStat;
 pub use crate::platform::server_watch::{EndCause, ServerEnd, ServerWatch, find_server};
 #[cfg(target_os = "macos")]
 pub use crate::platform::stand_ins::{serve_agent, watch_agent};
+pub use crate::process::kept_log::{keep_logs_in, kept_log};
 pub use crate::process::listeners::expect_listeners;
 pub use crate::process::own_exits::{latest_own_exit, own_exit_until, undisturbed_pid};
 pub use crate::process::slot::OwnExit;

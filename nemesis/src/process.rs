@@ -9,6 +9,7 @@
 
 #[cfg(target_os = "linux")]
 mod container;
+pub(crate) mod kept_log;
 pub(crate) mod listeners;
 pub(crate) mod own_exits;
 mod process_tree;
@@ -212,14 +213,14 @@ impl LocalProcesses {
                 self.spawn(slot).await?
             }
         };
-        let command = &slot.command;
+        let (command, log) = (&slot.command, kept_log::kept_log(&slot.command.log));
         let outcome = tokio::select! {
             status = ended.wait_for(Option::is_some) => {
                 let how = status.ok().and_then(|s| *s).map_or_else(String::new, |s| format!(" ({s})"));
-                Err((format!("it exited before it started listening{how}; see {}", command.log.display()), false))
+                Err((format!("it exited before it started listening{how}; see {}", log.display()), false))
             }
             listening = timeout(command.start_timeout, self.await_listener(command)) => listening.map_err(|_| {
-                let (ready, limit, log) = (command.ready, command.start_timeout, command.log.display());
+                let (ready, limit, log) = (command.ready, command.start_timeout, log.display());
                 (format!("nothing listens on {ready} after {limit:?}; see {log}"), true)
             }),
         };

@@ -102,7 +102,11 @@ pub mod internal {
     pub use crate::summary::text::Layout;
     pub use crate::text::encoding::decode_text;
     pub use crate::text::escape::{json_file, json_line};
-    pub use crate::text::redaction::known::{SecretSet, masked, masked_field, masked_json, masked_output};
+    pub use crate::text::redaction::known::{
+        SecretSet, masked, masked_command, masked_field, masked_json, masked_output,
+    };
+    pub use crate::text::redaction::names::holds_secret;
+    pub use crate::text::redaction::stream::OutputRedactor;
     pub use crate::text::redaction::supplied::redacted_arguments;
     pub use crate::text::values;
     pub use crate::verdict::input::VerdictInput;

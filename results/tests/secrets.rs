@@ -375,12 +375,11 @@ fn a_supplied_secret_is_removed_whole() {
 }
 
 #[test]
-fn a_short_secret_is_redacted_only_where_it_was_supplied() {
+fn a_urls_password_is_redacted_as_written_and_decoded() {
     let mut secrets = SecretSet::default();
     secrets.add_line("db://me:test@h redis://:p%40ss+1234@h:1");
 
-    assert_eq!(secrets.redact("pytest; npm test; db://me:test@h"), "pytest; npm test; db://me:REDACTED@h");
-    assert_eq!(secrets.redact_filled("pytest -ptest 'test'"), "pytest -pREDACTED 'REDACTED'");
+    assert_eq!(secrets.redact("pytest -ptest db://me:test@h"), "pytest -pREDACTED db://me:REDACTED@h");
     assert_eq!(secrets.redact("p%40ss+1234 p@ss+1234"), "REDACTED REDACTED");
 }
 
@@ -397,7 +396,6 @@ fn a_secret_that_is_a_plain_word_stays_only_in_paths_and_names() {
     }
     assert_eq!(masked("-pcockroach, x=cockroach or cockroach."), "-pREDACTED, x=REDACTED or REDACTED.");
     assert_eq!(masked_output("login me/cockroach"), "login me/REDACTED");
-    assert_eq!(SecretSet::default().redact_filled("login me/cockroach"), "login me/REDACTED");
     assert_eq!(
         redacted("cockroach.py me/cockroach --x-cockroach cockroach://h/cockroach.py"),
         "cockroach.py me/REDACTED --x-REDACTED cockroach://h/REDACTED.py"

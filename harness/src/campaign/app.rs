@@ -106,7 +106,7 @@ impl AppTest {
             directory: folder.path().display().to_string(),
             started: started.to_string(),
             seed: self.seed,
-            ..records::description(&self.application, &runner.secrets)
+            ..records::description(&self.application)
         };
         folder.write(&file).environment()?;
         let mut verdict = self.test(&mut runner, &mut file).unwrap_or_else(|(verdict, reason)| {
@@ -139,7 +139,7 @@ impl AppTest {
 
         let kept: Vec<_> = self.gate.allowed.iter().filter_map(Allowance::table).collect();
         let survey = Survey::of([&first.journal.calls, &second.journal.calls], &kept, &|name| {
-            runner.secrets.redact(name) != name
+            crate::spec::redacted(name) != name
         });
         runner.precedent = Precedent::Names(Arc::clone(&survey.names));
         if let Some(clean) = &mut file.baseline {

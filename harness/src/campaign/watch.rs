@@ -39,7 +39,7 @@ use self::verdicts::{Queued, Verdicts};
 use crate::error::{Blame, CommandError};
 use crate::interrupt::Interrupt;
 use crate::run::{Session, check_window, hourly_outlook, prepare};
-use crate::spec::{Secrets, TestOptions};
+use crate::spec::TestOptions;
 use crate::terminal::{print_lines, say, warn};
 
 /// A window that the environment has cut short is followed by a pause, of at most its length.
@@ -60,8 +60,7 @@ pub(crate) fn watch(options: WatchOptions, test: TestOptions) -> Result<Verdict,
         return Ok(Verdict::Pass);
     }
     let metrics = Metrics::new();
-    let urls = spec.target.access().into_iter().flat_map(|access| &access.urls);
-    let alarms = Alarms::new(&options.alarms, Secrets::of(urls.map(String::as_str)), &metrics).usage()?;
+    let alarms = Alarms::new(&options.alarms, &metrics).usage()?;
     if options.alarms.test_alarm {
         return Ok(if alarms.test() { Verdict::Pass } else { Verdict::Environment });
     }

@@ -115,8 +115,7 @@ fn greet(
     client: &ClientCommand,
     nodes: &[(String, String)],
 ) -> Result<(Process, Vec<String>), SetUpFailure> {
-    let secrets = spec.secrets(nodes.iter().map(|(_, url)| url.as_str()).chain([client.command.as_str()]));
-    let mut process = Process::spawn("the client", client, secrets).map_err(SetUpFailure::Environment)?;
+    let mut process = Process::spawn("the client", client).map_err(SetUpFailure::Environment)?;
     let timeout_ms = u64::try_from(spec.load.timeout.as_millis()).unwrap_or(u64::MAX).max(1);
     let init = protocol::init(spec.workload.name, "growler_proposals", nodes, 0, timeout_ms);
     let what = match process.exchange(&init, START).map(|line| (protocol::ready(&line), line)) {

@@ -57,8 +57,8 @@ pub(crate) fn outlook(spec: &TestSpec) -> Result<String, CommandError> {
     lines.extend(baseline(spec));
     lines.extend(history_size::batches(spec));
     lines.extend(spec.client.as_ref().map(|client| {
-        let secrets = spec.target.cluster().map(|file| file.vars.secrets()).unwrap_or_default();
-        let shown = |command| redacted(&spec.secrets(std::iter::empty()).redact(&secrets.redact(command)));
+        let secrets = spec.target.cluster().map(|file| file.vars.secret_set()).unwrap_or_default();
+        let shown = |command| redacted(&secrets.redact(command));
         format!("client: {}", client.command().map_or("this program's".to_owned(), shown))
     }));
     match &spec.target {

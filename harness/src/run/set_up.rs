@@ -16,6 +16,7 @@ use super::driver::{Driver, DynamoDb, External, Prepared, SetUpFailure, Windowed
 use super::load::members;
 use super::phases::Scene;
 use super::recording::leaders::LeaderSampler;
+use super::recording::live_logs::LiveLogs;
 use super::recording::log_times::LogTimes;
 use super::recording::outside_cpu::CpuSampler;
 use super::recording::stalls::Stalls;
@@ -23,13 +24,25 @@ use super::recovery::Probes;
 use crate::target::{OwnCluster, System, with_advice_to_wait};
 
 impl Run {
-    /// Starts, tests and stops the system, and timestamps its logs meanwhile.
+    /// Starts, tests and stops the system, and keeps its logs meanwhile.
     pub(crate) async fn with_system(&mut self) {
         let logs = self.folder.path().join("nodes");
-        let has_logs = self.spec.target.endpoints().is_none();
-        let times = has_logs.then(|| LogTimes::start(&logs, &self.spec.target.nodes(), self.clock));
-        self.run_system(logs).await;
-        self.notes.warnings.extend(times.into_iter().flat_map(LogTimes::stop));
+        let nodes = self.spec.target.nodes();
+        if self.spec.target.cluster().is_none() {
+            // The bundled store logs only growler's own text, and must be able to report that its data disk is full.
+            let has_logs = self.spec.target.endpoints().is_none();
+            let times = has_logs.then(|| LogTimes::start(&logs, &nodes, self.clock));
+            self.run_system(logs).await;
+            return self.notes.warnings.extend(times.into_iter().flat_map(LogTimes::stop));
+        }
+        match LiveLogs::create(self.connector.clone()) {
+            Ok(live) => {
+                let copying = live.copy_to(&logs, &nodes, self.clock);
+                self.run_system(live.path()).await;
+                self.notes.warnings.extend(copying.stop());
+            }
+            Err(e) => self.notes.environment.push(format!("{e:#}")),
+        }
     }
 
     async fn run_system(&mut self, logs: PathBuf) {

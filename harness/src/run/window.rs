@@ -6,16 +6,12 @@
 mod avoided;
 mod checking;
 
-use std::fs::{self, File, OpenOptions};
-use std::io::{self, ErrorKind};
-use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use growler_nemesis::internal::Property;
 use growler_results::internal::PhaseKind;
 use growler_results::internal::nodes::Time;
-use growler_results::run::RunFolder;
 
 pub(crate) use checking::{Unchecked, check_window};
 
@@ -23,11 +19,13 @@ use super::Run;
 use super::driver::Tenancy;
 use super::health::{Access, Health, Listener};
 use super::progress::Progress;
-use super::recording::log_times::LogTimes;
+use super::recording::live_logs::{Copying, LiveLogs};
+use crate::clock::RunClock;
 use crate::error::{Blame, CommandError};
 use crate::interrupt::Interrupt;
 use crate::spec::TestSpec;
 use crate::target::{Connector, System};
+use crate::terminal::warning;
 
 /// If an endpoint has served nothing for this long, growler tests whether the endpoints still accept connections.
 const IDLE: Duration = Duration::from_secs(2);
@@ -42,8 +40,8 @@ pub(crate) struct Session {
     connector: Arc<Connector>,
     tenancy: Arc<Tenancy>,
     interrupt: Interrupt,
-    /// The directory of the nodes' live logs. Each window moves the new lines into its own directory.
-    logs: PathBuf,
+    /// Each window moves the new lines into its own directory.
+    logs: LiveLogs,
 }
 
 impl Session {
@@ -63,10 +61,15 @@ impl Session {
         }
         let access = spec.target.access().cloned().unwrap_or_default();
         let connector = Arc::new(Connector::new(&access).await.usage()?);
-        let logs = spec.out.join(format!(".watch-{}", std::process::id()));
-        // Left by a killed watch that had the same process id, as is usual in containers.
-        let _ = fs::remove_dir_all(&logs);
-        let system = System::start(spec, logs.clone()).await.environment()?;
+        let logs = LiveLogs::create(Some(Arc::clone(&connector))).environment()?;
+        // If the system does not start, there is no window to keep the logs that say why.
+        let kept = spec.out.join(format!(".watch-{}", std::process::id()));
+        logs.announce(&kept);
+        let system = System::start(spec, logs.path()).await;
+        if system.is_err() {
+            logs.copy_to(&kept, &[], RunClock::start()).stop().iter().for_each(|note| warning(note));
+        }
+        let system = system.environment()?;
         let urls = system.watched_endpoints(spec);
         let health = Health::new(listener, urls, outage_after, system.is_foreign());
         let tenancy = match Tenancy::new(spec, &system, &connector, carried_keys, health) {
@@ -107,16 +110,11 @@ impl Session {
 
         let nodes = self.system.nodes();
         let has_logs = self.spec.target.endpoints().is_none();
-        let times = has_logs.then(|| LogTimes::start(&self.logs, &nodes, run.clock));
+        let copying =
+            has_logs.then(|| self.logs.copy_to(&run.folder.path().join("nodes"), &nodes, run.clock));
         let began = run.begin_phase(PhaseKind::SetUp, "");
         run.use_system(&self.system, began).await;
-        if let Some(times) = times {
-            run.notes.warnings.extend(times.stop());
-            for node in &nodes {
-                let error = cut_log(&self.logs.join(node), &run.folder, node).err();
-                run.notes.warnings.extend(error.map(|e| format!("cannot keep the log of {node}: {e}")));
-            }
-        }
+        run.notes.warnings.extend(copying.into_iter().flat_map(Copying::stop));
         let (health, ended) = (&self.tenancy.health, Instant::now());
         // Wait to see if the last failures become an outage. Under faults, or after a violation, that cannot change the verdict.
         let matters = self.spec.faults.kinds.is_empty() && run.notes.alarm.is_none();
@@ -168,24 +166,6 @@ impl Session {
     pub(crate) async fn end(self) -> (Vec<String>, Vec<String>) {
         let tables = Vec::from_iter(self.tenancy.vacate(&self.spec, &self.interrupt).await);
         let troubles = self.system.shut_down().await;
-        // The directory does not exist if the target is a list of endpoints.
-        let _ = fs::remove_dir_all(&self.logs);
         (tables, troubles)
-    }
-}
-
-/// Moves what a running node has logged into the window's directory. Nodes append, so a log can be copied and then
-/// truncated. As with logrotate's `copytruncate`, a line that is written between the two system calls is lost.
-fn cut_log(from: &Path, folder: &RunFolder, node: &str) -> io::Result<()> {
-    let mut log = match OpenOptions::new().read(true).write(true).open(from.join("node.log")) {
-        Err(e) if e.kind() == ErrorKind::NotFound => return Ok(()),
-        log => log?,
-    };
-    let to = folder.node(node).map_err(io::Error::other)?;
-    io::copy(&mut log, &mut File::create(to.join("node.log"))?)?;
-    log.set_len(0)?;
-    match fs::rename(from.join("node.times"), to.join("node.times")) {
-        Err(e) if e.kind() == ErrorKind::NotFound => Ok(()),
-        moved => moved,
     }
 }

@@ -14,9 +14,9 @@ use std::time::Duration;
 
 use anyhow::{Context, anyhow, bail};
 use clap::{Arg, ArgAction, Args, Command, FromArgMatches, ValueHint};
-use growler_results::internal::masked_field;
 use growler_results::internal::values::with_decimal_points;
-use growler_results::secrets::{REDACTED, is_secret, redacted};
+use growler_results::internal::{holds_secret, masked_field};
+use growler_results::secrets::{REDACTED, redacted};
 use growler_results::test_file::{TestFile, without_output};
 use growler_results::visible::without_secrets;
 use serde::Deserialize;
@@ -44,6 +44,13 @@ impl TestOptions {
 
     pub(crate) fn definition(name: &str) -> Option<&'static Arg> {
         Self::definitions().find(|(long, _)| *long == name).map(|(_, option)| option)
+    }
+
+    /// Whether this option is a command or a URL, where `NAME=VALUE` can assign a secret. Elsewhere it is a setting, such as
+    /// `--set token-window=1m`.
+    pub(super) fn may_assign_secrets(name: &str) -> bool {
+        let kinds = Self::definition(name).and_then(Arg::get_value_names).unwrap_or_default();
+        kinds.iter().any(|kind| matches!(kind.as_str(), "COMMAND" | "URL"))
     }
 
     /// Every option by its long name, with its value as a suite file has it, or null. Secrets are included.
@@ -81,20 +88,16 @@ pub(crate) fn stored_text(option: &str, text: &str) -> String {
         let Some((name, value)) = pair.split_once('=') else { return without_secrets(text) };
         return format!("{}{}", &text[..text.len() - value.len()], stored_var(name, value));
     }
-    let kinds = TestOptions::definition(option).and_then(Arg::get_value_names).unwrap_or_default();
-    // Only in a command or URL can `NAME=VALUE` assign a secret. Elsewhere it is a setting, such as `--set token-window=1m`.
-    let may_assign_secrets = kinds.iter().any(|kind| matches!(kind.as_str(), "COMMAND" | "URL"));
-    if may_assign_secrets { redacted(text) } else { without_secrets(&masked_field(text)) }
+    if TestOptions::may_assign_secrets(option) {
+        redacted(text)
+    } else {
+        without_secrets(&masked_field(text))
+    }
 }
 
 /// The value of a `--var` variable with its secrets redacted. If `name` suggests a secret, the whole value is replaced.
 fn stored_var(name: &str, value: &str) -> String {
-    // A boolean or empty value is no secret, even under a name such as `fencing_tokens`.
-    if is_secret(name) && !matches!(value, "" | "true" | "false") {
-        REDACTED.to_owned()
-    } else {
-        redacted(value)
-    }
+    if holds_secret(name, value) { REDACTED.to_owned() } else { redacted(value) }
 }
 
 /// An option's JSON value with its secrets redacted. `option` is its long name, or `var.NAME` for one variable of `--var`.

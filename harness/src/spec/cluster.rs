@@ -292,6 +292,7 @@ impl ClusterFile {
             bail!("{}: no [nodes.NAME] section: a cluster needs at least one node", text.name);
         }
         let vars = written.vars.clone().with(vars).with_context(|| text.name.clone())?;
+        vars.register_secrets(text.text);
         let has_compose = written.compose.is_some();
         let example = |index, ports: &Ports| match Variables::example(&names, index, ports, &vars) {
             example if has_compose => example.in_project("project"),

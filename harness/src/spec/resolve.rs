@@ -57,8 +57,7 @@ impl TestSpec {
 }
 
 fn resolve(options: &TestOptions, linked: Option<&Linked>) -> anyhow::Result<TestSpec> {
-    // Register the secrets here too, since a caller of the library does not pass through `main`.
-    super::Secrets::register_environment();
+    super::secrets::register_options(options);
     check_values(options)?;
     check_baseline(options)?;
     let (file, client) = read_cluster_and_client(options, linked)?;

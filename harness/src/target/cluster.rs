@@ -48,11 +48,10 @@ use growler_nemesis::cluster::{
     CLIENTS, Clocks, Cluster, ClusterError, CustomFaults, Disks, Membership, Network, NodeName, Placements,
     ProcessState, Processes, Roles, Splits,
 };
-use growler_nemesis::internal::latest_own_exit;
-use growler_nemesis::internal::{CrashPoints, NodeLeases};
+use growler_nemesis::internal::{CrashPoints, NodeLeases, kept_log, latest_own_exit};
 use growler_nemesis::{LocalProcesses, ProxyNetwork};
-use growler_results::internal::last_log_lines;
 use growler_results::internal::nodes::Action;
+use growler_results::internal::{last_log_lines, masked_output};
 use growler_workloads::dynamodb::Endpoint;
 
 use super::DiskFaults;
@@ -218,7 +217,7 @@ impl OwnCluster {
     async fn explain(&self, error: anyhow::Error, log_directory: &Path) -> anyhow::Error {
         let Some(stack) = &self.nodes.stack else { return error };
         let explained = stack.explain(&error, log_directory).await;
-        anyhow::anyhow!(self.file().vars.secrets().redact_output(&explained.to_string()))
+        anyhow::anyhow!(masked_output(&explained.to_string()))
     }
 
     async fn begin(&self) -> anyhow::Result<()> {
@@ -274,10 +273,7 @@ impl OwnCluster {
         Some(async move {
             loop {
                 if let Ok(said) = nodes.runner.holds("halt-when", &variables, &when).await {
-                    return format!(
-                        "{when} (halt-when) succeeded: {}",
-                        nodes.file.vars.secrets().redact_output(&said)
-                    );
+                    return format!("{when} (halt-when) succeeded: {}", masked_output(&said));
                 }
                 tokio::time::sleep(HALTS_WITHIN).await;
             }
@@ -370,7 +366,7 @@ impl Nodes {
         };
         let outcome = tokio::select! {
             outcome = self.runner.until_ready(variables, ready) => outcome,
-            () = exits => Err(format!("it exited before it was ready; see {}", variables.log)),
+            () = exits => Err(format!("it exited before it was ready; see {}", kept_log(variables.log.as_ref()).display())),
         };
         let action = if self.is_ours(node) { "start" } else { AWAIT_READY };
         outcome.map_err(|why| error(action, node, &why))

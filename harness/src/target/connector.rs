@@ -4,6 +4,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
+use growler_results::internal::masked_output;
 use growler_workloads::dynamodb::{
     Caps, ClientConfig, ClientError, ClientFactory, ClientOptions, CredentialCache, Endpoint,
 };
@@ -26,6 +27,7 @@ impl Connector {
         options.streams_endpoint.clone_from(&access.aws.streams_endpoint);
         options.proxy = access.proxy.clone();
         options.regions.clone_from(&access.regions);
+        options.redact = Some(masked_output);
         Ok(Self { credentials, cacert: settings.cacert, options })
     }
 

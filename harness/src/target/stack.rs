@@ -21,6 +21,7 @@ use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use anyhow::{Context, anyhow, bail};
+use growler_results::internal::masked_output;
 use growler_results::internal::nodes::NodeEvent;
 use itertools::Itertools;
 use jiff::Timestamp;
@@ -65,6 +66,7 @@ impl Stack {
         let name = format!("growler-{:08x}", rand::random::<u32>());
         let nodes: Vec<&str> = file.nodes.keys().map(String::as_str).collect();
         let mut project = read_project(path).await?;
+        crate::spec::secrets::register_document(&project, &|text| text.replace("$$", "$"));
         isolation::isolate(&mut project, &name, &nodes).with_context(|| path.display().to_string())?;
 
         for abandoned in removal::remove_abandoned().await? {
@@ -200,7 +202,7 @@ impl Stack {
                 "the service {service} {}, and the nodes or the clients may need it; growler restarts only nodes{quotation}",
                 container.trouble()
             );
-            let reason = file.vars.secrets().redact_output(&reason);
+            let reason = masked_output(&reason);
             events.push(NodeEvent::ServiceFailure { at: clock.time_of_timestamp(failed_at), reason });
         }
         events

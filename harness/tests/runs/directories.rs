@@ -129,5 +129,5 @@ exec python3 -m http.server -b 127.0.0.1 {{ port.client }}
     assert!(page().contains("logins REDACTED REDACTED REDACTED") && !page().contains("Xk29"));
 
     expect(home, "report runs/latest", 0);
-    assert!(page().contains("it may hold a secret") && !page().contains("Xk29"));
+    assert!(page().contains("logins REDACTED REDACTED REDACTED") && !page().contains("Xk29"));
 }

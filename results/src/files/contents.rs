@@ -325,8 +325,8 @@ fn unreadable(file: &Path, reason: String) -> ReportError {
     ReadError { file: file.to_owned(), line: None, reason }.into()
 }
 
-/// Whether the nodes' logs may contain secrets. Earlier releases did not record this, so any of their runs with a cluster file
-/// counts: its nodes may have inherited any secret.
+/// Whether the nodes' logs may contain secrets, as those of earlier releases can. If such a release did not record it, any run
+/// with a cluster file counts: its nodes may have inherited any secret.
 fn logs_may_hold_secrets(test: &TestFile) -> bool {
     let had_cluster_file = test.options.get("cluster").is_some_and(|file| !file.is_null());
     test.logs_may_hold_secrets.unwrap_or(had_cluster_file)

@@ -101,8 +101,8 @@ pub struct TestFile {
     /// The workload's part of the `--baseline` file. Absent without a baseline.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub baseline: Option<Gate>,
-    /// Whether the nodes had access to a secret that the run does not store. A rebuilt report then does not quote their logs.
-    /// Absent in files of earlier releases.
+    /// Whether the nodes' logs may hold a secret, as those of releases that did not redact them can. A rebuilt report then does
+    /// not quote them. Absent in files of earlier releases.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub logs_may_hold_secrets: Option<bool>,
 }

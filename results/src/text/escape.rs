@@ -1,6 +1,7 @@
 //! Prepares text for output: each function redacts the registered secrets, and then escapes the text for one format.
 //!
-//! Terminals need only [`visible()`], which also redacts. Histories, the fault journal and raw logs bypass this module.
+//! Terminals need only [`visible()`], which also redacts. Histories, the fault journal and logs bypass this module: outside
+//! text is redacted before it enters a history or a log.
 
 use std::borrow::Cow;
 

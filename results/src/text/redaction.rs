@@ -1,21 +1,23 @@
 //! Keeps secrets out of what growler shows and stores (`docs/guides/debugging.md#secrets`).
 //!
-//! A secret is recognized where it is supplied, by the name before it ([`supplied`]). From then on its value is [`known`], and
-//! is found in other text, in any [`spelling`].
+//! A secret is recognized where it is [`supplied`], by the [name](names) before it. From then on its value is [`known`] to the
+//! whole process, and is found in other text, in any [`spelling`]. A [`stream`] is redacted piece by piece.
 //!
-//! Secrets are sought in the environment, in commands and endpoints, and in a cluster file's parameters, `env`, `run` and
-//! `start`.
+//! A secret such as `1` or `postgres` also occurs by chance, so an [`occurrence`] counts or not by whose text it is in:
 //!
-//! | secret | where it is redacted |
-//! |---|---|
-//! | under six characters, such as `test` | where it was supplied; for a cluster file's parameter, as a word in that file's commands and their errors |
-//! | a lower-case word or a number of up to 12 characters, such as `postgres` | in logs, output, commands and URLs. A name that equals it by chance stays: that of a file such as `postgres.py`, of a URL's scheme, or of something in growler. Under eight characters, it also stays in growler's own sentences and findings |
-//! | any other | everywhere, also if escaped for JSON, a URL, HTML or a shell |
+//! | secret | output: logs, errors | a stored command or URL | growler's own text |
+//! |---|---|---|---|
+//! | distinctive, such as `Xk9#p` or `hunter2` | everywhere | everywhere | everywhere |
+//! | a lower-case word or a number of 6 to 12 characters | as a word | as a word, but not in a file's name | from 8 characters, as a word of a sentence |
+//! | shorter, such as `abc12` | as a word, but not in `127.0.0.1` or `test.py` | likewise | never |
+//! | shorter, and a word or a number: `test`, `1` | likewise | only where it is passed as a password, so not in `npm test` | never |
 //!
-//! `growler report` does not know the run's secrets. If a run of a cluster file had any, even in its environment, or was
-//! recorded by version 0.1.0, or if `test.json` is unreadable, the rebuilt page links to the nodes' logs and does not
-//! quote them.
+//! So output must pass through [`known::masked_output`] where it enters a message or a file. What growler decides by, such as
+//! `alarms`, log probes and the values of a history, is never redacted.
 
 pub(crate) mod known;
+pub(crate) mod names;
+mod occurrence;
 mod spelling;
+pub(crate) mod stream;
 pub(crate) mod supplied;

@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use crate::text::redaction::{known, supplied};
+use crate::text::redaction::{known, names, supplied};
 use crate::text::visible::without_secrets;
 
 /// What replaces a secret.
@@ -17,15 +17,14 @@ pub fn redacted(text: &str) -> String {
     without_secrets(&supplied::replaced(&text, values(&text)))
 }
 
-/// Whether an option or variable of this name holds a secret: the name contains `password`, `token` or the like, in any case.
-/// `PWD`, `OLDPWD` and names that end in `file` are excepted.
+/// Whether the name alone shows that an option or variable holds a secret, as `password`, `DB_PASS` and `apiKey` do.
 #[must_use]
 pub fn is_secret(name: &str) -> bool {
-    supplied::is_secret_name(name)
+    names::is_secret_name(name)
 }
 
-/// The byte ranges of the values in `NAME=VALUE`, `--NAME VALUE` and `"NAME": "VALUE"` whose NAME satisfies `is_secret`. A
-/// reference such as `$TOKEN` is not a secret.
+/// The byte ranges of the secrets that a text supplies, as in `NAME=VALUE`, `--NAME VALUE` and `"NAME": "VALUE"`. A reference such
+/// as `$TOKEN` is not a secret.
 #[must_use]
 pub fn values(text: &str) -> Vec<Range<usize>> {
     supplied::named_values(text)
@@ -42,10 +41,25 @@ mod tests {
             ("c --token 'a b' --api-key=é1 -v", "c --token 'REDACTED' --api-key=REDACTED -v"),
             ("c --dsn \"host=h password=x\"", "c --dsn \"host=h password=REDACTED\""),
             ("c redis://me:x@h:1/0", "c redis://h:1/0"),
+            (
+                "DB_PASS=1 c --user root:1 -u 'me:a b'",
+                "DB_PASS=REDACTED c --user root:REDACTED -u 'me:REDACTED'",
+            ),
+            ("ETCDCTL_USER=root:x c --user=me:y", "ETCDCTL_USER=root:REDACTED c --user=me:REDACTED"),
+            ("mysql -h db -px; mkdir -p d", "mysql -h db -pREDACTED; mkdir -p d"),
+            ("sshpass -p x ssh -p 22 h", "sshpass -p REDACTED ssh -p 22 h"),
+            ("/bin/redis-cli -a 'a b' ping", "/bin/redis-cli -a 'REDACTED' ping"),
+            ("curl -H 'Authorization: Bearer abc123' h", "curl -H 'Authorization: REDACTED' h"),
         ] {
             assert_eq!(redacted(command), stored);
         }
-        for command in ["TOKEN=$T c --password-file f --no-password --verbose", "python3 token.py secret x"] {
+        for command in [
+            "TOKEN=$T c --password-file f --no-password --verbose",
+            "python3 token.py secret x",
+            "docker run --user 1000:1000 -u $(id -u):$(id -g) -p 80:80 c --user root --key k1",
+            "redis-cli -u redis://h:1; mysql -p db -u me:$PASSWORD",
+            r#"curl -H "Authorization: Bearer $TOKEN" h"#,
+        ] {
             assert_eq!(redacted(command), command);
         }
     }

@@ -25,7 +25,7 @@ use super::mishaps::{MADE, Mishap, Mishaps};
 use super::normalization::{OddShapes, ShapeCounts};
 use super::outcome::{Answer, Failure, Outcome, Seen};
 use super::request::Request;
-use super::response::read;
+use super::response::{read, redact_messages};
 use super::transport::connection::{self, Connection};
 use super::transport::endpoint::{Endpoint, Route, streams_endpoints};
 use super::transport::proxy::HttpsProxy;
@@ -67,6 +67,8 @@ pub struct ClientOptions {
     pub proxy: HttpsProxy,
     /// The region of each endpoint, for which its requests are signed. Empty if there is only one region.
     pub regions: Vec<String>,
+    /// Removes secrets from the messages of errors.
+    pub redact: Option<fn(&str) -> String>,
 }
 
 /// Creates clients.
@@ -89,6 +91,7 @@ struct Shared {
     caps: Arc<Caps>,
     shapes: OddShapes,
     mishaps: Mishaps,
+    redact: fn(&str) -> String,
 }
 
 /// One session, which can reach any node. Sequential calls use one connection per node.
@@ -141,6 +144,7 @@ impl ClientFactory {
             caps: config.caps,
             shapes: OddShapes::default(),
             mishaps: Mishaps::default(),
+            redact: options.redact.unwrap_or(str::to_owned),
         };
         Ok(Self { shared: Arc::new(shared) })
     }
@@ -336,11 +340,14 @@ impl Client {
             Ok(response) => {
                 let partition = header(response.headers(), &PARTITION).map(str::to_owned);
                 let versioning = Versioning::read(response.headers());
-                let (output, parsed) = read::<R>(response, &self.shared.shapes);
+                let (output, mut parsed) = read::<R>(response, &self.shared.shapes);
                 let outcome = match output {
                     Ok(output) => Outcome::Ok(output),
                     Err((seen, why)) => {
-                        let message = self.shared.credentials.signer().redact(&why.message);
+                        let redact =
+                            |text: &str| (self.shared.redact)(&self.shared.credentials.signer().redact(text));
+                        parsed.iter_mut().for_each(|body| redact_messages(body, &redact));
+                        let message = redact(&why.message);
                         failed(seen.in_response_to(R::OPERATION), Failure { message, ..*why })
                     }
                 };

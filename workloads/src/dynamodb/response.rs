@@ -54,6 +54,22 @@ pub(crate) fn read<R: Request>(
     }
 }
 
+/// Applies `redact` to the messages in the body of an error response. Its other members may hold items, which are checked.
+pub(crate) fn redact_messages(body: &mut Value, redact: &dyn Fn(&str) -> String) {
+    match body {
+        Value::Array(reasons) => reasons.iter_mut().for_each(|reason| redact_messages(reason, redact)),
+        Value::Object(members) => {
+            for (name, member) in members {
+                match member {
+                    Value::String(text) if name.eq_ignore_ascii_case("message") => *text = redact(text),
+                    _ => redact_messages(member, redact),
+                }
+            }
+        }
+        _ => {}
+    }
+}
+
 /// The failure for a malformed response.
 fn garbage(operation: &str, body: &[u8], why: &str) -> (Seen, Box<Failure>) {
     let message = format!("the response to {operation} is malformed ({why}): {}", beginning(body));

@@ -9,12 +9,13 @@ mod tests;
 
 use std::collections::HashSet;
 
-use growler_results::internal::{AppFailure, CommandResult, ReportedTest, TestOutcome};
+use growler_results::internal::{AppFailure, CommandResult, ReportedTest, TestOutcome, masked_command};
 
 use self::frames::{Frame, stack};
 use self::messages::{ends_section, error_message, final_lines, first_lines, heading};
+use super::redaction::Secrets;
 use super::test_report::{TestName, TestReport};
-use crate::spec::{Secrets, redacted};
+use crate::spec::redacted;
 
 /// What is kept of the output.
 const OUTPUT_LINES: usize = 100;
@@ -71,7 +72,8 @@ pub(super) fn list_failures<'f>(
 pub(super) fn test_report(tests: &[ReportedTest], has_failed: bool, secrets: &Secrets) -> TestReport {
     let mut report = TestReport::default();
     for (test, TestName { full, short }) in tests.iter().zip(TestName::of_all(tests)) {
-        let name = TestName { full: secrets.redact(&full), short: secrets.redact(&short) };
+        // Names identify tests, so a password such as `1` must not change them.
+        let name = TestName { full: masked_command(&full).into(), short: masked_command(&short).into() };
         match &test.outcome {
             TestOutcome::Failed { message, trace } if has_failed => {
                 report.failure_order.push(name.clone());

@@ -15,19 +15,19 @@ use serde_json::Value;
 use super::diagnosis::{line_of_failure, list_failures};
 use super::finding::Finding;
 use super::gate::Gate;
-use super::redaction::{redact_json, secrets_in};
+use super::redaction::{Secrets, redact_json, secrets_in};
 use super::run::{Run, suspicion};
 use super::runner::Application;
 use super::test_report::Test;
-use crate::spec::{Secrets, redacted};
+use crate::spec::redacted;
 use crate::terminal::counted;
 
 /// What is kept of a body, in characters.
 const BODY_CHARS: usize = 4_000;
 
 /// A file that describes only the application.
-pub(super) fn description(application: &Application, secrets: &Secrets) -> AppFile {
-    let redact = |text: &String| redacted(&secrets.redact(text));
+pub(super) fn description(application: &Application) -> AppFile {
+    let redact = |text: &String| redacted(text);
     let command: Vec<_> = redacted_arguments(&application.command).iter().map(redact).collect();
     let set_up = application.set_up.as_ref().map(redact);
     AppFile {

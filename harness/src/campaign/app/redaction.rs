@@ -1,12 +1,37 @@
 //! Finds the secrets in an application's data: the values of attributes whose names suggest one.
 
-use growler_results::internal::AppFailure;
+use growler_results::internal::{AppFailure, SecretSet, masked_output};
 use growler_results::secrets::{REDACTED, is_secret};
 use growler_workloads::internal::Exchange;
 use serde_json::Value;
 
 use super::run::Run;
-use crate::spec::Secrets;
+
+/// The secrets in an application's data. They are not registered, because they concern only the runs that had them.
+#[derive(Default)]
+pub(super) struct Secrets(SecretSet);
+
+impl Secrets {
+    /// Registers the secrets in the application's commands. No data is known yet.
+    pub(super) fn of_commands(set_up: Option<&str>, command: &[String]) -> Self {
+        let mut set = SecretSet::default();
+        set_up.into_iter().for_each(|line| set.add_line(line));
+        set.add_arguments(command);
+        set.register();
+        Self::default()
+    }
+
+    pub(super) fn and(&self, more: impl Iterator<Item = String>) -> Self {
+        let mut set = self.0.clone();
+        more.for_each(|secret| set.add(&secret));
+        Self(set)
+    }
+
+    /// Redacts these secrets and the registered ones in the application's output.
+    pub(super) fn redact(&self, text: &str) -> String {
+        masked_output(&self.0.redact(text))
+    }
+}
 
 /// Removes the secrets in a run's exchanges from what it printed. A finding keeps only some of the exchanges.
 pub(super) fn redact_run(run: &mut Run, secrets: &Secrets) {

@@ -18,12 +18,11 @@ use super::backend::{Backend, start_store, store_settings};
 use super::diagnosis::{Diagnosis, last_lines, plain, test_report};
 use super::environment::Environment;
 use super::process::Processes;
-use super::redaction::redact_run;
+use super::redaction::{Secrets, redact_run};
 use super::run::Run;
 use super::test_report::TestReport;
 use crate::error::{Blame, CommandError};
 use crate::interrupt::Interrupt;
-use crate::spec::Secrets;
 
 /// How often a running command's limits are checked.
 const POLL: Duration = Duration::from_millis(100);
@@ -103,8 +102,7 @@ impl<'a> Runner<'a> {
         let runtime = Builder::new_multi_thread().worker_threads(2).enable_all().build().environment()?;
         let install = if is_attached { Interrupt::leave_ctrl_c_to_children } else { Interrupt::install };
         let interrupt = runtime.block_on(async { install() }).environment()?;
-        let secrets =
-            Secrets::of(application.set_up.as_deref().into_iter()).with_arguments(&application.command);
+        let secrets = Secrets::of_commands(application.set_up.as_deref(), &application.command);
         let environment = Environment::of_user();
         Ok(Self {
             application,

@@ -16,7 +16,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::Context;
 use clap::Args;
-use growler_results::internal::masked_json;
+use growler_results::internal::{masked, masked_json, masked_output};
 use growler_results::schema::Versioned;
 use growler_results::visible::without_secrets;
 use parking_lot::Mutex;
@@ -30,7 +30,8 @@ use self::outbox::Outbox;
 use self::runner::Runner;
 use self::states::States;
 use super::metrics::Metrics;
-use crate::spec::{Secrets, duration};
+use crate::spec::duration;
+use crate::spec::secrets::register_commands;
 use crate::terminal::warn;
 
 const QUEUE_MAX: usize = 64;
@@ -109,7 +110,6 @@ pub(crate) struct Alarms {
 /// The state of the thread that runs the commands.
 struct Delivery {
     options: AlarmOptions,
-    secrets: Secrets,
     metrics: Arc<Metrics>,
     /// Without one, commands start from this process.
     runner: Mutex<Option<Runner>>,
@@ -118,23 +118,18 @@ struct Delivery {
 }
 
 impl Alarms {
-    /// Starts no thread: call it before growler enters its namespaces. `secrets` are those of the client, the
-    /// endpoints and the environment (`Secrets::of`).
-    pub(crate) fn new(
-        options: &AlarmOptions,
-        secrets: Secrets,
-        metrics: &Arc<Metrics>,
-    ) -> anyhow::Result<Self> {
+    /// Starts no thread: call it before growler enters its namespaces.
+    pub(crate) fn new(options: &AlarmOptions, metrics: &Arc<Metrics>) -> anyhow::Result<Self> {
         let has_commands = options.on_alarm.is_some() || options.on_resolve.is_some();
         let runner = has_commands.then(Runner::start).transpose();
         let runner = runner.context("cannot start the process for --on-alarm")?;
-        Ok(Self::with(options.clone(), secrets, Arc::clone(metrics), runner))
+        Ok(Self::with(options.clone(), Arc::clone(metrics), runner))
     }
 
-    fn with(options: AlarmOptions, secrets: Secrets, metrics: Arc<Metrics>, runner: Option<Runner>) -> Self {
+    fn with(options: AlarmOptions, metrics: Arc<Metrics>, runner: Option<Runner>) -> Self {
         let (runner, deadline) = (Mutex::new(runner), OnceLock::new());
         let states = Mutex::new(States::new(options.repeat_alarm));
-        let delivery = Arc::new(Delivery { options, secrets, metrics, runner, deadline });
+        let delivery = Arc::new(Delivery { options, metrics, runner, deadline });
         Self { delivery, states, worker: Mutex::default() }
     }
 
@@ -176,8 +171,8 @@ impl Alarms {
             if notification.is_news {
                 delivery.metrics.alarm(&alarm.kind);
             }
-            delivery.metrics.firing(&delivery.redact(&alarm.key), *status == Status::Firing);
-            warn(&delivery.redact(&notification.line()));
+            delivery.metrics.firing(&redact(&alarm.key), *status == Status::Firing);
+            warn(&redact(&notification.line()));
             if delivery.options.command(*status).is_some()
                 && let Err(why) = self.enqueue(notification.clone())
             {
@@ -281,27 +276,14 @@ impl Delivery {
         let mut notification = notification.clone();
         let alarm = &mut notification.alarm;
         for text in [&mut alarm.explanation, &mut alarm.key].into_iter().chain(&mut alarm.endpoint) {
-            *text = self.redact(text);
+            *text = redact(text);
         }
         if let Some(anomaly) = &mut alarm.anomaly {
             let mut value = serde_json::to_value(&*anomaly)?;
-            self.redact_strings(&mut value);
+            redact_strings(&mut value);
             *anomaly = serde_json::from_value(value)?;
         }
         Ok(masked_json(serde_json::to_string(&Versioned::new(&notification))?) + "\n")
-    }
-
-    fn redact_strings(&self, value: &mut Value) {
-        match value {
-            Value::String(text) => *text = self.redact(text),
-            Value::Array(items) => items.iter_mut().for_each(|item| self.redact_strings(item)),
-            Value::Object(fields) => fields.values_mut().for_each(|field| self.redact_strings(field)),
-            Value::Null | Value::Bool(_) | Value::Number(_) => (),
-        }
-    }
-
-    fn redact(&self, text: &str) -> String {
-        without_secrets(&self.secrets.redact(text))
     }
 
     /// The command's text is never printed: it may hold a webhook's token.
@@ -309,9 +291,23 @@ impl Delivery {
         let Notification { alarm: Alarm { kind, window, .. }, status, .. } = notification;
         self.metrics.undelivered.inc();
         let name = if *status == Status::Firing { "alarm" } else { "resolve" };
-        let failure = Secrets::of(self.options.command(*status).into_iter()).redact(failure);
-        warn(&self.redact(&format!("warning: the {name} command for {kind} in window {window} {failure}")));
+        register_commands(self.options.command(*status));
+        let failure = masked_output(failure);
+        warn(&redact(&format!("warning: the {name} command for {kind} in window {window} {failure}")));
     }
+}
+
+fn redact_strings(value: &mut Value) {
+    match value {
+        Value::String(text) => *text = without_secrets(text),
+        Value::Array(items) => items.iter_mut().for_each(redact_strings),
+        Value::Object(fields) => fields.values_mut().for_each(redact_strings),
+        Value::Null | Value::Bool(_) | Value::Number(_) => (),
+    }
+}
+
+fn redact(text: &str) -> String {
+    without_secrets(&masked(text))
 }
 
 #[cfg(test)]
@@ -326,8 +322,9 @@ mod tests {
             alarm_timeout: limit,
             test_alarm: false,
         };
-        let (metrics, secrets) = (Metrics::new(), Secrets::of(["client --secret hunter22"].into_iter()));
-        (Alarms::with(options, secrets, Arc::clone(&metrics), None), metrics)
+        register_commands(["client --secret hunter22"]);
+        let metrics = Metrics::new();
+        (Alarms::with(options, Arc::clone(&metrics), None), metrics)
     }
 
     #[test]

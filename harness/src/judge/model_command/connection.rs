@@ -17,7 +17,7 @@ use serde_json::{Value, json};
 
 use super::process::{Process, START};
 use crate::judge::time_budget::delegate;
-use crate::spec::{ClientCommand, Secrets};
+use crate::spec::ClientCommand;
 
 const PROTOCOL: u64 = 1;
 /// The approximate bytes of a question besides its state and call.
@@ -105,8 +105,7 @@ pub(super) struct Connection {
 
 impl Connection {
     pub(super) fn open(command: &ClientCommand) -> Result<Self, String> {
-        let secrets = Secrets::of([command.command.as_str()].into_iter());
-        let mut process = Process::spawn("the model", command, secrets)?;
+        let mut process = Process::spawn("the model", command)?;
         let init = format!("{}\n", json!({"type": "init", "protocol": PROTOCOL}));
         let line = process
             .exchange(&init, START)

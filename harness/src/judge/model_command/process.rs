@@ -6,17 +6,18 @@ use std::collections::VecDeque;
 use std::io::{self, BufRead, BufReader, Write};
 use std::os::fd::AsFd;
 use std::process::{Child, ChildStderr, ChildStdin, ChildStdout};
-use std::sync::Arc;
 use std::sync::mpsc::{Receiver, channel};
 use std::time::{Duration, Instant};
 
+use growler_results::internal::masked_output;
 use nix::errno::Errno;
 use nix::fcntl::{FcntlArg, OFlag, fcntl};
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 
 use crate::platform::output_tail::OutputTail;
 use crate::platform::supervisor::{GRACE, Supervisor};
-use crate::spec::{ClientCommand, Secrets};
+use crate::spec::ClientCommand;
+use crate::spec::secrets::register_commands;
 
 /// How long a program may take to be ready. It may have to compile.
 pub(crate) const START: Duration = Duration::from_secs(60);
@@ -38,22 +39,17 @@ pub(crate) struct Process {
     stdout: BufReader<ChildStdout>,
     /// The last lines of its stderr, once that is closed.
     tail: Receiver<String>,
-    secrets: Arc<Secrets>,
     supervisor: Supervisor,
 }
 
 impl Process {
-    /// Starts `command` in a shell. `name` is what messages call the program, such as "the model". `secrets` are redacted from
-    /// any of its output that a message quotes.
-    pub(crate) fn spawn(
-        name: &'static str,
-        command: &ClientCommand,
-        secrets: Secrets,
-    ) -> Result<Self, String> {
-        Self::launch(name, command, Arc::new(secrets)).map_err(|e| format!("{name} could not be run: {e}"))
+    /// Starts `command` in a shell. `name` is what messages call the program, such as "the model".
+    pub(crate) fn spawn(name: &'static str, command: &ClientCommand) -> Result<Self, String> {
+        register_commands([command.command.as_str()]);
+        Self::launch(name, command).map_err(|e| format!("{name} could not be run: {e}"))
     }
 
-    fn launch(name: &'static str, program: &ClientCommand, secrets: Arc<Secrets>) -> io::Result<Self> {
+    fn launch(name: &'static str, program: &ClientCommand) -> io::Result<Self> {
         let supervisor = Supervisor::start()?;
         let mut child = supervisor.piped_shell(&program.command).current_dir(&program.folder).spawn()?;
 
@@ -63,8 +59,7 @@ impl Process {
         fcntl(&stdin, FcntlArg::F_SETFL(OFlag::O_NONBLOCK))?;
 
         let (sender, tail) = channel();
-        let known = Arc::clone(&secrets);
-        std::thread::Builder::new().spawn(move || sender.send(last_lines(stderr, &known)))?;
+        std::thread::Builder::new().spawn(move || sender.send(last_lines(stderr)))?;
         Ok(Self {
             name,
             child,
@@ -72,7 +67,6 @@ impl Process {
             unsent: VecDeque::new(),
             stdout: BufReader::new(stdout),
             tail,
-            secrets,
             supervisor,
         })
     }
@@ -156,7 +150,7 @@ impl Process {
 
     /// The first 200 characters of `line` in backticks, with secrets redacted, for a message.
     pub(crate) fn quote(&self, line: &[u8]) -> String {
-        format!("`{}`", excerpt(line, &self.secrets))
+        format!("`{}`", excerpt(line))
     }
 
     pub(super) fn kill(&self) {
@@ -180,18 +174,18 @@ impl Drop for Process {
     }
 }
 
-fn excerpt(line: &[u8], secrets: &Secrets) -> String {
-    secrets.redact(String::from_utf8_lossy(line).trim()).chars().take(QUOTED).collect()
+fn excerpt(line: &[u8]) -> String {
+    masked_output(String::from_utf8_lossy(line).trim()).chars().take(QUOTED).collect()
 }
 
 /// Returns the last non-blank lines of stderr, redacted, shortened and joined by ` | `. It reads to the end, so that the program
 /// never blocks on that pipe.
-fn last_lines(mut stderr: ChildStderr, secrets: &Secrets) -> String {
+fn last_lines(mut stderr: ChildStderr) -> String {
     let tail = OutputTail::default();
     let _ = io::copy(&mut stderr, &mut &tail);
 
     let text = tail.text();
     let lines: Vec<_> = text.lines().filter(|line| !line.trim().is_empty()).collect();
     let last = &lines[lines.len().saturating_sub(TAIL)..];
-    last.iter().map(|line| excerpt(line.as_bytes(), secrets)).collect::<Vec<_>>().join(" | ")
+    last.iter().map(|line| excerpt(line.as_bytes())).collect::<Vec<_>>().join(" | ")
 }

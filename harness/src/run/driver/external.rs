@@ -100,7 +100,6 @@ impl External {
     pub(crate) fn new(run: &Run, system: &System, source: &UserClient) -> anyhow::Result<Self> {
         let (spec, mut endpoints) = (&run.spec, system.endpoints());
         let request_faults = RequestFaults::start(spec, &mut endpoints)?;
-        let texts = endpoints.iter().map(|endpoint| endpoint.url.as_str()).chain(source.command());
         let launcher = Arc::new(Launcher {
             source: source.clone(),
             workload: spec.workload,
@@ -110,7 +109,6 @@ impl External {
             timeout: spec.load.timeout,
             patience: spec.recovery.saturating_mul(PATIENCE).max(spec.load.timeout),
             logs: run.folder.path().join(log::DIRECTORY),
-            secrets: Arc::new(spec.secrets(texts)),
             clients: AtomicU64::new(0),
             troubles: Mutex::default(),
             sessions: session::Sessions::default(),

@@ -38,21 +38,11 @@ pub(crate) fn test_file(spec: &TestSpec, started: jiff::Timestamp) -> TestFile {
         nodes: spec.target.nodes(),
         host: host(spec),
         baseline: spec.baseline.clone(),
-        logs_may_hold_secrets: Some(logs_may_hold_secrets(spec)),
+        logs_may_hold_secrets: Some(false),
         program: spec.linked().map(|linked| Program::new(linked.command.clone())),
         timings: Timings { started: started.to_string(), ..Timings::default() },
         ..TestFile::default()
     }
-}
-
-/// Whether the nodes' logs may contain a secret: true if the run has a cluster file and knows a secret that is not trivially
-/// short. Such nodes inherit the environment, and receive the client's credentials. The bundled store logs none.
-fn logs_may_hold_secrets(spec: &TestSpec) -> bool {
-    let Some(file) = spec.target.cluster() else { return false };
-
-    let endpoints = file.nodes.iter().flat_map(|(name, node)| [&node.endpoint, file.client_endpoint(name)]);
-    let commands = [spec.options.client.as_deref(), file.client.as_deref()].into_iter().flatten();
-    spec.secrets(endpoints.chain(commands)).has_long()
 }
 
 /// The options by their long names, with defaults and without secrets. The key `redacted` lists the options from which
@@ -86,7 +76,7 @@ fn resolved(spec: &TestSpec) -> Vec<(&'static str, Value)> {
     vec![
         ("var", json!(Some(vars.texts()).filter(|texts| !texts.is_empty()))),
         ("workload", json!(spec.workload.name)),
-        ("client", json!(client.map(|command| vars.secrets().redact(command)))),
+        ("client", json!(client.map(|command| vars.secret_set().redact(command)))),
         ("table", json!(spec.target.access().and_then(|access| access.table.as_ref()))),
         ("store", json!(store.map(|store| store.style.name()))),
         ("nodes", json!(store.map(|store| store.nodes))),

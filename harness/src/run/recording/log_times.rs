@@ -17,6 +17,8 @@ const POLL_NS: u64 = 10_000_000;
 /// that never stops logging, it is 80 ms after an hour, and the file stays below 10 MB in a day.
 const LINES_PER_DOUBLING: u64 = 50_000;
 
+type Growths = Sender<(String, u64, u64)>;
+
 /// The thread that polls the length of each node's log and writes `node.times`. It runs until this is stopped or dropped.
 pub(crate) struct LogTimes {
     stop: Sender<()>,
@@ -27,7 +29,22 @@ pub(crate) struct LogTimes {
 impl LogTimes {
     /// Starts watching the nodes' logs below `logs`, which need not exist yet.
     pub(crate) fn start(logs: &Path, nodes: &[String], clock: RunClock) -> Self {
-        let mut logs: Vec<_> = nodes.iter().map(|node| Log::new(&logs.join(node))).collect();
+        Self::reporting_to(logs, nodes, clock, None)
+    }
+
+    /// Like `start`, and also sends `grown` the node, the length and the time when a log appears, and for each line of
+    /// `node.times`.
+    pub(super) fn reporting_to(
+        logs: &Path,
+        nodes: &[String],
+        clock: RunClock,
+        grown: Option<Growths>,
+    ) -> Self {
+        let log = |node: &String| Log {
+            grown: grown.clone().map(|to| (node.clone(), to)),
+            ..Log::new(&logs.join(node))
+        };
+        let mut logs: Vec<_> = nodes.iter().map(log).collect();
         let (stop, stopped) = channel();
         let thread = thread::Builder::new().name("log-times".to_owned()).spawn(move || {
             loop {
@@ -62,21 +79,27 @@ impl LogTimes {
 struct Log {
     path: PathBuf,
     times: LineFile,
+    exists: bool,
     length: u64,
     /// When the log reached `length`. `None` once that has been written to `node.times`.
     pending_ns: Option<u64>,
     lines: u64,
     /// No line is written before this time.
     next_ns: u64,
+    /// The node's name, and who is told when its log has grown.
+    grown: Option<(String, Growths)>,
 }
 
 impl Log {
     fn new(directory: &Path) -> Self {
         let (path, times) = (directory.join("node.log"), LineFile::new(directory.join("node.times")));
-        Self { path, times, length: 0, pending_ns: None, lines: 0, next_ns: 0 }
+        Self { path, times, exists: false, length: 0, pending_ns: None, lines: 0, next_ns: 0, grown: None }
     }
 
     fn observe(&mut self, length: u64, now_ns: u64) {
+        if !std::mem::replace(&mut self.exists, true) {
+            self.report(now_ns);
+        }
         if length < self.length {
             // The node truncated its log: the times are those of lines that are gone.
             self.times.clear();
@@ -95,6 +118,14 @@ impl Log {
         if let Some(ns) = self.pending_ns.take() {
             self.times.append(&format!("{ns} {}", self.length));
             self.lines += 1;
+            self.report(ns);
+        }
+    }
+
+    fn report(&self, ns: u64) {
+        if let Some((node, grown)) = &self.grown {
+            // A receiver that could not start is reported when it is stopped.
+            let _ = grown.send((node.clone(), self.length, ns));
         }
     }
 }

@@ -14,6 +14,7 @@ use anyhow::{Context, anyhow, bail};
 use growler_checker::history::{Event, EventType, Process};
 use growler_nemesis::{Outcome, PlannedFault, TOLD};
 use growler_results::history::Recorder;
+use growler_results::secrets::redacted;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
@@ -121,7 +122,8 @@ impl Annotations {
 
     fn accept(&self, mark: &Mark) -> anyhow::Result<()> {
         let mut annotations = self.annotations.lock();
-        self.record(mark, annotations.as_mut().context("the run has ended")?)
+        let mark = Mark { text: redacted(&mark.text), part: mark.part };
+        self.record(&mark, annotations.as_mut().context("the run has ended")?)
     }
 
     /// Records an annotation in the history, and keeps it in `annotations` as a fault for the plan. Fails if it ends an interval

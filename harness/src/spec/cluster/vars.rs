@@ -8,17 +8,13 @@ use std::collections::BTreeMap;
 use anyhow::{anyhow, bail};
 use growler_results::internal::SecretSet;
 use growler_results::internal::values::is_name_character;
-use growler_results::secrets::is_secret;
 use minijinja::context;
 use minijinja::value::Serde;
 use serde::{Deserialize, Serialize};
 
 use super::template_engine::render;
-use crate::spec::Secrets;
 use crate::spec::hint::proposal;
-
-/// A number with fewer digits is not treated as a secret even if its name suggests one, as `num_tokens` does.
-const SECRET_DIGITS_MIN: usize = 6;
+use crate::spec::secrets::register_document;
 
 /// The value of a parameter. It keeps the type of its default, so that `{% if vars.NAME %}` is false after `--var NAME=false`.
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -56,8 +52,8 @@ impl Var {
 pub(crate) struct Vars(BTreeMap<String, Var>);
 
 impl Vars {
-    /// Overrides these defaults with the values of `--var`, and registers the secrets among all values for redaction. Fails for
-    /// an invalid or undeclared name, or a value of the wrong type.
+    /// Overrides these defaults with the values of `--var`. Fails for an invalid or undeclared name, or a value of the wrong
+    /// type.
     pub(super) fn with(mut self, given: &[(String, String)]) -> anyhow::Result<Self> {
         let is_identifier = |name: &str| {
             name.starts_with(char::is_alphabetic) && name.chars().all(|c| is_name_character(c) || c == '_')
@@ -74,8 +70,6 @@ impl Vars {
             };
             *var = var.parse_like(text).map_err(|kind| anyhow!("--var {name}: expected {kind}"))?;
         }
-
-        self.secret_set().register();
         Ok(self)
     }
 
@@ -86,18 +80,21 @@ impl Vars {
 
     pub(crate) fn secret_set(&self) -> SecretSet {
         let mut set = SecretSet::default();
-        for (name, var) in &self.0 {
-            let value = var.text();
-            set.add_line(&value);
-            if is_secret(name) && (matches!(var, Var::Text(_)) || value.len() >= SECRET_DIGITS_MIN) {
-                set.add(&value);
-            }
-        }
+        self.0.iter().for_each(|(name, var)| set.add_variable(name, &var.text()));
         set
     }
 
-    pub(crate) fn secrets(&self) -> Secrets {
-        Secrets::of_templates(self.secret_set())
+    /// Registers the secrets among these values, and in the `text` of their cluster file. A parameter of any name is a secret if
+    /// the file passes it as one, as in `--password {{ vars.login }}`.
+    pub(super) fn register_secrets(&self, text: &str) {
+        self.secret_set().register();
+        let fill = |template: &str| {
+            self.0.iter().fold(template.to_owned(), |text, (name, var)| {
+                let text = text.replace(&format!("{{{{ vars.{name} }}}}"), &var.text());
+                text.replace(&format!("{{{{vars.{name}}}}}"), &var.text())
+            })
+        };
+        register_document(&toml::from_str(text).unwrap_or_default(), &fill);
     }
 
     /// Renders the cluster file's `client` command with `vars`. If the file has no parameters, the command is returned

@@ -27,12 +27,14 @@ use growler_nemesis::internal::{
     AgentConfig, Cgroup, ConnectError, EarlyEnd, Effect, Facility, LeaseExpiry, LogStatus, NodeLeases,
     NodeSpec, OwnTraffic, ProcessEnd, RemoteNode, ServerEnd,
 };
+use growler_results::internal::masked_output;
 use growler_results::test_file::command_line;
 use parking_lot::Mutex;
 use tokio::sync::OnceCell;
 
 use super::error;
 use super::heal::{self, Heal, HealReport, HealTracker, OpenFault};
+use crate::spec::stored_text;
 use crate::spec::{ClusterFile, Variables};
 
 /// Long enough for a connected agent to confirm that it has outlived its node.
@@ -124,10 +126,7 @@ impl Attempt {
     }
 
     fn sentences(&self) -> Vec<String> {
-        self.failures
-            .iter()
-            .map(|(node, e)| self.agents.redact(&format!("no agent on {node}: {e}")))
-            .collect()
+        self.failures.iter().map(|(node, e)| masked_output(&format!("no agent on {node}: {e}"))).collect()
     }
 
     /// Heals the faults that earlier runs have left, and returns the agents. Fails if a fault remains, or, after closing the
@@ -227,7 +226,7 @@ impl Agents {
     pub(super) fn take_cgroup_losses(&self) -> Vec<(&NodeName, String)> {
         let mut all = Vec::new();
         for (name, node) in &self.nodes {
-            all.extend(node.remote.take_cgroup_losses().iter().map(|program| (name, self.redact(program))));
+            all.extend(node.remote.take_cgroup_losses().iter().map(|program| (name, masked_output(program))));
         }
         all
     }
@@ -275,7 +274,7 @@ impl Agents {
 
         let sentences: Vec<_> =
             lacking.iter().map(|(why, nodes)| format!("{}: {why}", nodes.join(", "))).collect();
-        (!sentences.is_empty()).then(|| self.redact(&sentences.join("; ")))
+        (!sentences.is_empty()).then(|| masked_output(&sentences.join("; ")))
     }
 
     /// The nodes whose `pid` is wrong, each with the reason. It also warns if `pid` names several unrelated processes, since only
@@ -288,7 +287,7 @@ impl Agents {
             if roots.len() > 1 {
                 tracing::warn!(
                     "faults on {name} will hit all that `pid` names: {}",
-                    self.redact(&roots.join(", "))
+                    masked_output(&roots.join(", "))
                 );
             }
         }
@@ -299,13 +298,8 @@ impl Agents {
         self.nodes.get(name).ok_or_else(|| error("find", name, "there is no such node"))
     }
 
-    /// Removes secrets from a message, which may quote commands and is stored with the run.
-    fn redact(&self, text: &str) -> String {
-        self.file.vars.secrets().redact_output(text)
-    }
-
     fn error(&self, action: &'static str, node: &str, why: &str) -> ClusterError {
-        error(action, node, &self.redact(why))
+        error(action, node, &masked_output(why))
     }
 
     /// How long a heal is retried. It includes the lease, because the heal may first have to notice a dead connection.
@@ -349,7 +343,7 @@ impl Heal for Agents {
             vec!["clean".to_owned(), "--cluster".to_owned(), self.file.path.display().to_string()];
         // Repeat the `--var` values, which may select the hosts or their journals.
         for (name, value) in self.file.vars.texts() {
-            words.extend(["--var".to_owned(), format!("{name}={}", self.redact(&value))]);
+            words.extend(["--var".to_owned(), stored_text("var", &format!("{name}={value}"))]);
         }
 
         let command = command_line(&words);
@@ -365,7 +359,7 @@ impl Heal for Agents {
         let node = &self.nodes[node];
         let Err(why) = node.remote.heal(effect).await else { return Ok(()) };
 
-        let why = self.redact(&why);
+        let why = masked_output(&why);
         if node.remote.is_connected() {
             return Err(why);
         }

@@ -23,6 +23,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use growler_nemesis::cluster::{NodeName, ProcessState};
+use growler_results::internal::masked_output;
 use parking_lot::{MappedMutexGuard, Mutex, MutexGuard};
 use tokio::sync::OwnedMutexGuard;
 
@@ -185,11 +186,6 @@ impl CommandRunner {
         }
     }
 
-    /// Removes secrets from a message, which may quote commands and their output, and is stored with the run.
-    fn redact(&self, text: &str) -> String {
-        self.file.vars.secrets().redact(text)
-    }
-
     fn record(&self, node: &str) -> MappedMutexGuard<'_, NodeRecord> {
         MutexGuard::map(self.records.lock(), |records| records.entry(node.to_owned()).or_default())
     }
@@ -274,7 +270,7 @@ impl CommandRunner {
             }
             Condition::Http(page) => {
                 let outcome = self.probe_http(variables, page).await;
-                outcome.map_err(|failure| Failure { reason: self.redact(&failure.reason), ..failure })
+                outcome.map_err(|failure| Failure { reason: masked_output(&failure.reason), ..failure })
             }
             Condition::Log(text) => {
                 let offset = self.record(&variables.own.node).log_offset;
@@ -434,7 +430,7 @@ impl CommandRunner {
                 return Ok(());
             }
             if began.elapsed() >= deadline {
-                let command = self.redact(command);
+                let command = masked_output(command);
                 let is_hidden =
                     matches!(seen, Observation::Endpoint(_)) && self.file.own_endpoint(node).is_none();
                 let advice =

@@ -6,6 +6,8 @@
 use std::path::Path;
 use std::sync::Arc;
 
+use growler_results::internal::masked_output;
+
 use super::OwnCluster;
 use super::command_runner::CommandRunner;
 use crate::spec::ClusterFile;
@@ -35,7 +37,7 @@ impl CommandRunner {
                     [stack.remove().await.err().map(|e| e.to_string()), self.tear_down().await.err()];
                 let all: Vec<_> =
                     [format!("{e:#}")].into_iter().chain(troubles.into_iter().flatten()).collect();
-                anyhow::bail!("{}", self.file.vars.secrets().redact_output(&all.join("; ")));
+                anyhow::bail!("{}", masked_output(&all.join("; ")));
             }
         }
         Ok(self)

@@ -21,6 +21,7 @@ use std::time::{Duration, Instant};
 
 use futures_util::future::join_all;
 use growler_nemesis::cluster::{ProcessState, Processes};
+use growler_results::internal::masked_output;
 use growler_results::visible::without_secrets;
 use growler_workloads::dynamodb::Endpoint;
 
@@ -256,7 +257,7 @@ impl OwnCluster {
 
         let accepted = await_connection(&self.endpoints[0].url, Instant::now() + file.deadline).await;
         accepted.map_err(|e| {
-            let why = file.vars.secrets().redact_output(&format!("{e:#}"));
+            let why = masked_output(&format!("{e:#}"));
             anyhow::anyhow!("the cluster's endpoint accepted no connection within {:?}: {why}", file.deadline)
         })
     }

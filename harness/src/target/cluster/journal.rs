@@ -246,7 +246,7 @@ mod tests {
 
         let command = Journal::open(&cluster).unwrap().command("kill n1").unwrap();
         assert_eq!(command, "start Rotated7x");
-        assert_eq!(SecretSet::default().redact_filled(&command), "start REDACTED");
+        assert_eq!(growler_results::internal::masked_output(&command), "start REDACTED");
     }
 
     #[test]

@@ -16,7 +16,7 @@ use growler_nemesis::disk::FuseDisks;
 use growler_nemesis::internal::{expect_listeners, mask_paths_with};
 use growler_nemesis::network::switch::SwitchNetwork;
 use growler_nemesis::{LocalProcesses, NodeCommand, ProxyNetwork};
-use growler_results::internal::masked_output;
+use growler_results::secrets::redacted;
 
 use crate::mechanism::Mechanism;
 
@@ -57,7 +57,8 @@ impl Sandbox {
                 }
                 Mechanism::Clocks => ProcessClocks::create(nodes).map(|clocks| sandbox.clocks = Some(clocks)),
                 Mechanism::Disks => {
-                    mask_paths_with(masked_output);
+                    // Not as output: a replay finds its crash points by these paths, so a password such as `wal` must stay.
+                    mask_paths_with(redacted);
                     let directories: BTreeMap<_, _> =
                         nodes.iter().map(|node| (node.clone(), data.join(node))).collect_tree();
                     FuseDisks::mount(&directories).map(|disks| sandbox.disks = Some(disks))

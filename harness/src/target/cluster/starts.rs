@@ -5,6 +5,8 @@
 
 use async_trait::async_trait;
 
+use growler_results::internal::masked_output;
+
 use super::agents::Agents;
 use super::command_runner::CommandRunner;
 use super::heal::{self, Heal, HealReport, OpenFault};
@@ -37,10 +39,9 @@ impl Starts<'_> {
 #[async_trait]
 impl Heal for Starts<'_> {
     fn open_faults(&self) -> Vec<OpenFault> {
-        let secrets = self.file.vars.secrets();
         let started = self.runner.journal.started().into_iter();
         started
-            .map(|(node, stop)| OpenFault { name: format!("{START}{node}"), command: secrets.redact(&stop) })
+            .map(|(node, stop)| OpenFault { name: format!("{START}{node}"), command: masked_output(&stop) })
             .collect()
     }
 

@@ -15,6 +15,7 @@ use std::time::Duration;
 use async_trait::async_trait;
 use growler_nemesis::internal::Mark;
 use growler_nemesis::network::switch::SwitchNetwork;
+use growler_results::internal::masked_output;
 use nix::errno::Errno;
 use tokio::net::TcpStream;
 use tokio::time::timeout;
@@ -168,8 +169,7 @@ impl Shell {
         mut shell: Command,
         at_deadline: AtDeadline,
     ) -> Result<Output, Failure> {
-        let secrets = self.file.vars.secrets();
-        let shown = secrets.redact(command);
+        let shown = masked_output(command);
         let not_run = |e: std::io::Error| Failure {
             kind: FailureKind::NotRun,
             reason: format!("`{shown}` cannot be run: {e}"),
@@ -210,11 +210,11 @@ impl Shell {
             return Ok(output);
         }
 
-        let quoted: String = secrets.redact_output(&output.both()).chars().take(QUOTED_MAX).collect();
+        let quoted: String = masked_output(&output.both()).chars().take(QUOTED_MAX).collect();
         Err(Failure {
             kind: FailureKind::of_exit(status.code()),
             reason: format!("`{shown}` failed ({status}): {quoted}"),
-            shortage: shortage::in_output(&quoted),
+            shortage: shortage::in_output(&output.both()),
         })
     }
 

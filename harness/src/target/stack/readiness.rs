@@ -7,6 +7,7 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use anyhow::bail;
+use growler_nemesis::internal::kept_log;
 use itertools::Itertools;
 use jiff::Timestamp;
 use nix::sys::signal::Signal;
@@ -166,5 +167,5 @@ pub(super) async fn save_log(container: &Container, logs: &Path) -> Option<Strin
     let directory = logs.join(service);
     let log = directory.join("node.log");
     std::fs::create_dir_all(&directory).and_then(|()| std::fs::write(&log, lines.join("\n"))).ok()?;
-    Some(format!("; the log of {service}, {}, ends with `{}`", log.display(), lines.last()?))
+    Some(format!("; the log of {service}, {}, ends with `{}`", kept_log(&log).display(), lines.last()?))
 }

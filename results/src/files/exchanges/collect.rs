@@ -16,6 +16,7 @@ use super::body::{abbreviate, shorten};
 use super::items::{ItemKey, Relevance, WRITE_APIS, keys_in};
 use super::log::{ClosedLog, Entry, ExchangeLog, RawExchange};
 use super::{Exchange, ExchangesFile, FindingExchanges, Role};
+use crate::text::redaction::known::with_masked_messages;
 use crate::text::words::clip;
 use crate::verdict::{Results, Verdict};
 
@@ -203,6 +204,9 @@ impl Collector<'_> {
         // Requests are redacted too, because a cursor or a shard iterator is text that came from the server.
         let clean = |text: &[u8]| redact(&abbreviate(text), self.secrets);
         let (mut request, mut response) = (clean(&raw.request), raw.response.as_deref().map(clean));
+        if raw.error.is_some() {
+            response = response.map(|body| with_masked_messages(&body));
+        }
         let discarded = raw.status.is_some();
         let shortened =
             shorten(&mut request, None) | response.as_mut().map_or(discarded, |body| shorten(body, key));

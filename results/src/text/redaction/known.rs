@@ -2,42 +2,25 @@
 //!
 //! Secrets are registered for the whole process, like the masks of a CI job, so that no code that writes text can overlook them:
 //! each function that escapes text for a format calls [`masked`] first.
-//!
-//! A secret is *plain* if it is a short lower-case word or a number, such as `postgres`. Such a secret also occurs by chance, so
-//! the functions differ in where they leave it alone.
+//! That covers growler's own text, in which most short secrets are coincidences. Other programs' output needs [`masked_output`].
 
 use std::borrow::Cow;
 use std::fmt;
 use std::ops::Range;
-use std::path::Path;
 
 use parking_lot::RwLock;
+use serde_json::Value;
 
-use super::spelling::{CHARS_MIN, Pattern, percent_decoded, shell_decoded};
-use super::supplied::{is_secret_name, named_values, replaced, start_in_argument, url_passwords};
+use super::names::holds_secret;
+use super::occurrence::{LONG_CHARS_MIN, Source, is_plain};
+use super::spelling::{Pattern, percent_decoded, shell_decoded};
+use super::supplied::{named_values, replaced, start_in_argument, url_passwords};
 
-/// The maximum length of a plain secret. It is the length of `linearizable`, a word that growler itself prints.
-const WORD_CHARS_MAX: usize = 12;
-
-/// Shorter plain secrets are not redacted in growler's own text, where they are common: `growler`, `secret` and `testing` are
-/// typical dummy keys.
-const RARE_CHARS_MIN: usize = 8;
-
-/// The characters that join the words of a path or a name.
-const SEPARATORS: [char; 5] = ['/', '.', '-', '_', '+'];
-
-const SCRIPT_EXTENSIONS: [&str; 8] = ["py", "js", "mjs", "ts", "sh", "rb", "go", "jar"];
-
-static REGISTERED: RwLock<SecretSet> = RwLock::new(SecretSet { long: Vec::new(), short: Vec::new() });
+static REGISTERED: RwLock<SecretSet> = RwLock::new(SecretSet(Vec::new()));
 
 /// A set of secrets to redact.
 #[derive(Clone, Default)]
-pub struct SecretSet {
-    /// The secrets of at least `CHARS_MIN` characters, which are redacted wherever they occur.
-    long: Vec<Pattern>,
-    /// The shorter secrets, which are redacted only after a name such as `password`, and as the password of a URL.
-    short: Vec<String>,
-}
+pub struct SecretSet(Vec<Pattern>);
 
 impl fmt::Debug for SecretSet {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -48,222 +31,175 @@ impl fmt::Debug for SecretSet {
 impl SecretSet {
     /// Adds a secret, and each of its lines as a secret of its own.
     pub fn add(&mut self, secret: &str) {
-        // Logs are quoted line by line.
-        for part in secret.lines().map(str::trim).chain([secret]) {
-            if part.is_empty() || self.values().any(|known| known == part) {
-                continue;
-            }
-            if part.chars().count() >= CHARS_MIN {
-                self.long.push(Pattern::new(part));
-            } else {
-                self.short.push(part.to_owned());
+        // Logs are redacted line by line. A line such as `{` reveals nothing.
+        let lines = secret.lines().map(str::trim).filter(|line| line.contains(char::is_alphanumeric));
+        for part in lines.chain([secret]) {
+            if !part.trim().is_empty() && !self.values().any(|known| known == part) {
+                self.0.push(Pattern::new(part));
             }
         }
     }
 
-    /// Adds the secrets of another set.
-    pub fn add_all(&mut self, others: &Self) {
-        others.values().for_each(|secret| self.add(secret));
+    /// Adds a supplied value, and the secrets inside it: the password of `USER:PASSWORD` or `Bearer TOKEN`, and the secret
+    /// members of a JSON object. A value with a template is skipped, since no program sees it so.
+    fn add_value(&mut self, value: &str) {
+        if value.ends_with("{{") || value.split_once("{{").is_some_and(|(_, rest)| rest.contains("}}")) {
+            return;
+        }
+        self.add(value);
+        if let Ok(json @ Value::Object(_)) = serde_json::from_str(value) {
+            self.add_members(&json);
+        } else if let Some((_, rest)) = value.split_once([':', ' ']).filter(|_| !value.contains("://"))
+            && rest.len() >= LONG_CHARS_MIN
+        {
+            self.add(rest);
+        }
     }
 
-    /// Adds the passwords of the URLs in a text, both as written and percent-decoded.
-    pub fn add_urls(&mut self, text: &str) {
-        for range in url_passwords(text) {
-            let password = &text[range];
-            self.add(password);
-            self.add(&percent_decoded(password));
+    fn add_members(&mut self, json: &Value) {
+        for (name, member) in json.as_object().into_iter().flatten() {
+            match member {
+                Value::String(value) => self.add_variable(name, value),
+                _ => self.add_members(member),
+            }
         }
+    }
+
+    /// Adds a variable's value if its name makes it a secret, and in any case the secrets that the value assigns.
+    pub fn add_variable(&mut self, name: &str, value: &str) {
+        if holds_secret(name, value) {
+            self.add_value(value);
+        }
+        self.add_line(value);
     }
 
     /// Adds the secrets in a line of shell or a URL: the passwords of URLs, and the values after names such as `password`.
     pub fn add_line(&mut self, line: &str) {
-        self.add_urls(line);
+        for range in url_passwords(line) {
+            let password = &line[range];
+            self.add_value(password);
+            self.add_value(&percent_decoded(password));
+        }
         for range in named_values(line) {
             let value = &line[range];
-            self.add(value);
-            self.add(&shell_decoded(value));
+            self.add_value(value);
+            self.add_value(&shell_decoded(value));
             // The secret may end before the shell word does, as in `"password=x host=h"`.
-            self.add(value.split([' ', ';', '&', '\'', '"']).next().unwrap_or_default());
+            if let Some((first, rest)) = value.split_once([' ', ';', '&', '\'', '"'])
+                && (rest.contains('=') || first.len() >= LONG_CHARS_MIN)
+            {
+                self.add_value(first);
+            }
         }
     }
 
     /// Adds the secrets in a program's arguments: the values of options such as `--password`, and those that `add_line` finds.
     pub fn add_arguments(&mut self, arguments: &[String]) {
-        let mut previous = "";
-        for argument in arguments {
-            if let Some(start) = start_in_argument(previous, argument) {
-                self.add(&argument[start..]);
+        for (index, argument) in arguments.iter().enumerate() {
+            if let Some(start) = start_in_argument(&arguments[..index], argument) {
+                self.add_value(&argument[start..]);
             }
             self.add_line(argument);
-            previous = argument;
         }
-    }
-
-    /// Whether any secret has at least `CHARS_MIN` characters, so that it is searched for in arbitrary text.
-    #[must_use]
-    pub fn has_long(&self) -> bool {
-        !self.long.is_empty()
     }
 
     /// Adds these secrets to the process-wide set, which is redacted from all later output.
     pub fn register(&self) {
-        REGISTERED.write().add_all(self);
+        let mut registered = REGISTERED.write();
+        self.values().for_each(|secret| registered.add(secret));
     }
 
-    /// Redacts these secrets in a program's output. One shorter than `CHARS_MIN` is redacted only after a name such as
-    /// `password`, or as a URL's password.
+    /// Redacts these secrets in a program's output, or in a command that a template has filled with them.
     #[must_use]
     pub fn redact(&self, text: &str) -> String {
-        replaced(text, self.secret_ranges(text)).into_owned()
-    }
-
-    /// Redacts a command that was made by filling a template with these secrets. A template can put a secret anywhere, so short
-    /// secrets are also redacted wherever they are a whole word. The process-wide secrets are redacted too.
-    #[must_use]
-    pub fn redact_filled(&self, command: &str) -> String {
-        let mut ranges = self.secret_ranges(command);
-        for secret in &self.short {
-            let found = command.match_indices(secret.as_str()).map(|(at, _)| at..at + secret.len());
-            ranges.extend(found.filter(|range| is_whole_value(command, range)));
-        }
-
-        // The command may also contain a registered secret, such as one from the environment.
-        masked_command(&replaced(command, ranges)).into_owned()
+        replaced(text, self.ranges(text, Source::Output)).into_owned()
     }
 
     /// The secrets themselves.
     pub fn values(&self) -> impl Iterator<Item = &str> {
-        self.long.iter().map(|pattern| &pattern.secret).chain(&self.short).map(String::as_str)
+        self.0.iter().map(|pattern| pattern.secret.as_str())
     }
 
     /// The byte ranges of `text` that must be redacted.
-    fn secret_ranges(&self, text: &str) -> Vec<Range<usize>> {
-        let mut ranges: Vec<_> = self.long.iter().flat_map(|pattern| pattern.find(text)).collect();
-        for secret in self.short.iter().filter(|secret| text.contains(*secret)) {
-            let supplied = named_values(text).into_iter().chain(url_passwords(text));
-            let own = supplied.filter(|range| text[range.start..].starts_with(secret));
-            ranges.extend(own.map(|range| range.start..range.start + secret.len()));
+    pub(super) fn ranges(&self, text: &str, source: Source) -> Vec<Range<usize>> {
+        let mut ranges = Vec::new();
+        for pattern in self.0.iter().filter(|pattern| source.hides(&pattern.secret)) {
+            let found = pattern.find(text).into_iter();
+            ranges.extend(found.filter(|range| source.reveals(&pattern.secret, text, range)));
         }
         ranges
     }
 }
 
-/// Whether a part of a command is a word, or the value of a short option such as `-pVALUE`.
-fn is_whole_value(command: &str, range: &Range<usize>) -> bool {
-    let before = &command[..range.start];
-    let follows_option = matches!(before.as_bytes(), [.., b' ' | b'\'' | b'"', b'-', _]);
-    let begins = follows_option || !before.ends_with(char::is_alphanumeric);
-    begins && !command[range.end..].starts_with(char::is_alphanumeric)
+pub(super) fn with_registered<T>(read: impl FnOnce(&SecretSet) -> T) -> T {
+    read(&REGISTERED.read())
 }
 
-/// Whether a secret is an ordinary word such as `postgres`, which names and paths may contain by chance.
-fn is_plain_word(secret: &str) -> bool {
-    secret.len() <= WORD_CHARS_MAX && secret.bytes().all(|byte| matches!(byte, b'a'..=b'z' | b'-' | b'_'))
+fn masked_in(source: Source, text: &str) -> Cow<'_, str> {
+    replaced(text, REGISTERED.read().ranges(text, source))
 }
 
-/// Whether a secret is a short number, which may occur by chance, for example in a date.
-fn is_plain_number(secret: &str) -> bool {
-    secret.len() <= WORD_CHARS_MAX && secret.bytes().all(|byte| byte.is_ascii_digit())
-}
-
-fn is_path_character(c: char) -> bool {
-    c.is_ascii_alphanumeric() || SEPARATORS.contains(&c)
-}
-
-/// Whether a part of a text belongs to a path or a name, as in `postgres.toml`, `postgres://` and `password=`. Replacing it
-/// there would break a run's links and commands.
-fn is_in_name(text: &str, range: &Range<usize>) -> bool {
-    let rest = &text[range.end..];
-    let before = text[..range.start].rsplit(|c| !is_path_character(c)).next().unwrap_or_default();
-    let after = rest.split(|c| !is_path_character(c)).next().unwrap_or_default();
-
-    // Neither the dash of `-pVALUE` nor the end of a sentence makes a name.
-    let before = before.strip_prefix('-').unwrap_or(before);
-    let after = after.trim_end_matches('.');
-    before.contains(SEPARATORS)
-        || after.contains(SEPARATORS)
-        || rest.starts_with('=')
-        || rest.starts_with("://")
-}
-
-/// Whether a match in a command is part of the name of a script or an existing file, of a secret option's or variable's name, or
-/// of a URL's scheme. These are left intact. Any other word may be passing the secret, as `user/secret` or a URL's path can.
-fn is_in_syntax(command: &str, range: &Range<usize>) -> bool {
-    let start = command[..range.start].trim_end_matches(is_path_character).len();
-    let rest = command[range.end..].trim_start_matches(is_path_character);
-    let word = &command[start..command.len() - rest.len()];
-
-    let extension = word.rsplit_once('.').map(|(_, extension)| extension);
-    let is_script = extension.is_some_and(|extension| SCRIPT_EXTENSIONS.contains(&extension));
-    let is_file = !command[..start].ends_with(':')
-        && (is_script || (word.contains(['/', '.']) && Path::new(word).exists()));
-    let names_secret = (word.starts_with("--") || rest.starts_with('=')) && is_secret_name(word);
-
-    is_file || names_secret || rest.starts_with("://")
-}
-
-/// Redacts the registered secrets in growler's own text. Short secrets stay, and so do plain ones that probably occur by chance.
+/// Redacts the registered secrets in growler's own text, except those that probably occur by chance.
 #[must_use]
 pub fn masked(text: &str) -> Cow<'_, str> {
-    masked_unless(text, is_own_word)
+    masked_in(Source::Own, text)
 }
 
-/// Whether a match of a plain secret in growler's own text is probably a coincidence: it is shorter than `RARE_CHARS_MIN`, or
-/// is part of a path or a name.
-fn is_own_word(text: &str, range: &Range<usize>) -> bool {
-    range.len() < RARE_CHARS_MIN || is_in_name(text, range)
+/// Redacts the registered secrets in a user's command or URL, except where they are probably part of its syntax.
+#[must_use]
+pub fn masked_command(text: &str) -> Cow<'_, str> {
+    masked_in(Source::Command, text)
 }
 
-/// Redacts the registered secrets in a user's command or URL. Short secrets stay. A plain one stays only within a file name, the
-/// name of a secret option or variable, or a URL's scheme.
-pub(crate) fn masked_command(text: &str) -> Cow<'_, str> {
-    masked_unless(text, is_in_syntax)
-}
-
-/// Redacts the registered long secrets, except the matches of plain ones that `is_coincidence` accepts.
-fn masked_unless(text: &str, is_coincidence: fn(&str, &Range<usize>) -> bool) -> Cow<'_, str> {
-    let mut ranges = Vec::new();
-    for pattern in &REGISTERED.read().long {
-        let is_plain = is_plain_word(&pattern.secret) || is_plain_number(&pattern.secret);
-        ranges.extend(
-            pattern.find(text).into_iter().filter(|range| !(is_plain && is_coincidence(text, range))),
-        );
-    }
-    replaced(text, ranges)
-}
-
-/// Like [`masked`], for a field that growler reads back. A field that is one plain word stays unchanged, because it is a name
-/// such as `violation` or `register`.
+/// Like [`masked`], for a field that growler reads back. A field that is one plain word or number stays unchanged, because it is a
+/// key, or a name such as `violation` or `register`.
 #[must_use]
 pub fn masked_field(text: &str) -> Cow<'_, str> {
-    if is_plain_word(text) { Cow::Borrowed(text) } else { masked(text) }
+    if is_plain(text) { Cow::Borrowed(text) } else { masked(text) }
 }
 
-/// Redacts the registered secrets in a program's output, even inside paths and names.
+/// Redacts the registered secrets, however short, in text from outside: a log, an error, or a command that a message quotes.
 #[must_use]
 pub fn masked_output(text: &str) -> String {
     REGISTERED.read().redact(text)
 }
 
+/// Applies [`masked_output`] to the messages in the body of an error response, or to all of it if it is not JSON. Its other
+/// members hold growler's own keys and values.
+pub(crate) fn with_masked_messages(body: &str) -> String {
+    if !body.trim_start().starts_with('{') {
+        return masked_output(body);
+    }
+    let mut follows_name = false;
+    with_strings(body, |string| {
+        let is_message = std::mem::replace(&mut follows_name, string.eq_ignore_ascii_case("message"));
+        if is_message { masked_in(Source::Output, string) } else { Cow::Borrowed(string) }
+    })
+}
+
 /// Applies [`masked_field`] to every string in JSON text. The layout and the order of fields are preserved.
 #[must_use]
 pub fn masked_json(json: String) -> String {
-    if !REGISTERED.read().has_long() {
+    if REGISTERED.read().0.is_empty() {
         return json;
     }
+    with_strings(&json, masked_field)
+}
 
+/// Replaces every string in JSON text, in order.
+fn with_strings(json: &str, mut change: impl FnMut(&str) -> Cow<'_, str>) -> String {
     let mut kept = String::with_capacity(json.len());
-    let mut rest = json.as_str();
+    let mut rest = json;
     while let Some(start) = rest.find('"') {
         let mut strings = serde_json::Deserializer::from_str(&rest[start..]).into_iter::<String>();
         let Some(Ok(string)) = strings.next() else { break };
         let end = start + strings.byte_offset();
 
-        match masked_field(&string) {
+        match change(&string) {
             Cow::Borrowed(_) => kept.push_str(&rest[..end]),
             Cow::Owned(changed) => {
                 kept.push_str(&rest[..start]);
-                kept.push_str(&serde_json::Value::from(changed).to_string());
+                kept.push_str(&Value::from(changed).to_string());
             }
         }
         rest = &rest[end..];
@@ -275,17 +211,68 @@ pub fn masked_json(json: String) -> String {
 mod tests {
     use super::*;
 
-    #[test]
-    fn a_secret_is_redacted_from_six_characters() {
+    fn redacted(secret: &str, source: Source, text: &str) -> String {
         let mut secrets = SecretSet::default();
-        for secret in ["Zq9x5", "Zq&8x6", "zqword"] {
-            secrets.add(secret);
-        }
-        secrets.register();
+        secrets.add(secret);
+        replaced(text, secrets.ranges(text, source)).replace("REDACTED", "#")
+    }
 
-        let text = "Zq9x5 Zq%268x6 zqword";
-        assert_eq!(masked_output(text), "Zq9x5 REDACTED REDACTED");
-        assert_eq!(masked_command(text), "Zq9x5 REDACTED REDACTED");
-        assert_eq!(masked(text), "Zq9x5 REDACTED zqword");
+    #[test]
+    fn whose_text_it_is_decides_where_a_secret_is_redacted() {
+        // The secret, a text, and what remains of it as output, as a command and as growler's own.
+        for (secret, text, remains) in [
+            ("Xk9#p", "as me/Xk9%23pq", ["as me/#q"; 3]),
+            ("hunter2", "xhunter2x", ["x#x"; 3]),
+            (
+                "postgres",
+                "postgres postgresql a/postgres",
+                ["# postgresql a/#", "# postgresql a/#", "# postgresql a/postgres"],
+            ),
+            ("secret", "secret secret.py", ["# #.py", "# secret.py", "secret secret.py"]),
+            ("abc12", "c abc12 abc123", ["c # abc123", "c # abc123", "c abc12 abc123"]),
+            ("test", "npm test -ptest", ["npm # -p#", "npm test -p#", "npm test -ptest"]),
+            ("1", "-n 1 me2:1@h", ["-n # me2:#@h", "-n 1 me2:#@h", "-n 1 me2:1@h"]),
+        ] {
+            assert_eq!(
+                [Source::Output, Source::Command, Source::Own].map(|source| redacted(secret, source, text)),
+                remains
+            );
+        }
+    }
+
+    #[test]
+    fn a_short_secret_is_a_whole_word_of_output() {
+        for (secret, text, remains) in [
+            (
+                "1",
+                "n1 127.0.0.1:8001 node-1 1.5 10 12:30:1 is 1.",
+                "n1 127.0.0.1:8001 node-1 1.5 10 12:30:1 is #.",
+            ),
+            (
+                "ok",
+                "token \x1b[1;32mok\x1b[0m a\\nok pw%3Dok 'ok'",
+                "token \x1b[1;32m#\x1b[0m a\\n# pw%3D# '#'",
+            ),
+            ("test", "pytest test.py test_a admin/test", "pytest test.py test_a admin/#"),
+            ("refused", "Connection refused, as refused", "Connection refused, as #"),
+            ("conflict", "conflict: try again", "conflict: try again"),
+            ("aab", "a aab", "a #"),
+        ] {
+            assert_eq!(redacted(secret, Source::Output, text), remains);
+        }
+    }
+
+    #[test]
+    fn the_secrets_inside_a_value_are_known_too() {
+        let mut secrets = SecretSet::default();
+        let credentials = "{\n \"type\": \"service\",\n \"private_key\": \"MIIEvQ1\\nBgkqhk2\"\n}";
+        secrets.add_variable("GOOGLE_CREDENTIALS", credentials);
+        secrets.add_variable("JAVA_OPTS", "-Xmx1g -Ddb.password=Tr0ub4dor");
+        secrets.add_variable("REGISTRY_AUTH", "me:hunter2");
+        secrets.add_line("db --secret {{ shared }}/secret --password 'a b'");
+        assert_eq!(
+            secrets.redact("{{ a service } Bgkqhk2 Tr0ub4dor hunter2"),
+            "{{ a service } REDACTED REDACTED REDACTED"
+        );
     }
 }

@@ -5,11 +5,10 @@
 
 use std::ops::Range;
 
-/// The minimum length of a secret that is searched for. A shorter one would match unrelated text, as `test` does in `pytest`.
-pub(super) const CHARS_MIN: usize = 6;
+use memchr::memmem;
 
-/// The minimum length of a fragment that is recognized when an ellipsis cuts a secret. It is higher because a secret has many
-/// fragments, so chance matches are more likely.
+/// The minimum length of a fragment that is recognized when an ellipsis cuts a secret. A secret has many fragments, so
+/// shorter ones would match by chance.
 const PART_CHARS_MIN: usize = 8;
 
 /// The most backslashes that may precede an escaped character. JSON nested three deep puts seven before a quote.
@@ -18,7 +17,7 @@ const BACKSLASHES_MAX: usize = 7;
 /// The length of the longest escape of one character: four percent-encoded bytes, or a surrogate pair in JSON.
 const ESCAPE_CHARS_MAX: usize = 12;
 
-/// A secret of at least [`CHARS_MIN`] characters, prepared for searching text.
+/// A secret, prepared for searching text.
 #[derive(Clone)]
 pub(super) struct Pattern {
     pub(super) secret: String,
@@ -37,21 +36,21 @@ impl Pattern {
     /// The byte ranges of the secret's occurrences, including fragments that an ellipsis cuts off. They may overlap.
     pub(super) fn find(&self, text: &str) -> Vec<Range<usize>> {
         let mut ranges = self.find_from_beginning(text);
-        for start in starts_after_ellipses(text) {
-            ranges.extend(self.find_tails(text, start));
+        if self.secret.len() >= PART_CHARS_MIN {
+            for start in starts_after_ellipses(text) {
+                ranges.extend(self.find_tails(text, start));
+            }
         }
         ranges
     }
 
     fn find_from_beginning(&self, text: &str) -> Vec<Range<usize>> {
-        if text.len() < CHARS_MIN || !text.contains(&self.anchor) {
-            return Vec::new();
-        }
-
         let starts: Vec<usize> = match self.secret.chars().next() {
             Some(first) if first.is_ascii_alphanumeric() => {
-                text.match_indices(first).map(|(at, _)| at).collect()
+                let run = self.secret.bytes().take(PART_CHARS_MIN).take_while(u8::is_ascii_alphanumeric);
+                occurrences(text, &self.secret[..run.count()])
             }
+            _ if memmem::find(text.as_bytes(), self.anchor.as_bytes()).is_none() => Vec::new(),
             first => text.match_indices(|c| Some(c) == first || begins_escape(c)).map(|(at, _)| at).collect(),
         };
         starts.into_iter().filter_map(|start| Some(start..end_from(&self.secret, text, start)?)).collect()
@@ -65,11 +64,18 @@ impl Pattern {
     }
 }
 
+/// The offsets at which `text` has `run`, also where they overlap.
+fn occurrences(text: &str, run: &str) -> Vec<usize> {
+    let finder = memmem::Finder::new(run);
+    let from = |start: usize| Some(start + finder.find(&text.as_bytes()[start..])?);
+    std::iter::successors(from(0), |at| from(at + 1)).collect()
+}
+
 /// The offsets at which a secret may resume after an ellipsis replaced its beginning. The cut may be inside an escape, so there
 /// are several after each ellipsis.
 fn starts_after_ellipses(text: &str) -> Vec<usize> {
     let mut starts = Vec::new();
-    for (at, _) in text.match_indices('…') {
+    for at in memmem::find_iter(text.as_bytes(), "…") {
         let following = text[at..].char_indices().skip(1).take(ESCAPE_CHARS_MAX + 1);
         starts.extend(following.map(|(offset, _)| at + offset));
     }

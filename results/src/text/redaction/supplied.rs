@@ -3,26 +3,55 @@
 use std::borrow::Cow;
 use std::ops::Range;
 
+use super::names::{holds_secret, may_name_secret};
+
 pub(crate) const MARK: &str = "REDACTED";
 
-/// What the name of a secret option or variable contains, in lower case.
-const NAMES: [&str; 8] = ["password", "passwd", "pwd", "secret", "token", "api_key", "api-key", "apikey"];
-
-/// The words that mark an option as a numeric limit, such as `--max-tokens`, rather than a secret.
-const LIMITS: [&str; 5] = ["max", "min", "count", "length", "ttl"];
+/// The programs that take a password after a one-letter option, and whether a space may follow that option.
+const SHORT_OPTIONS: [(&str, &str, bool); 8] = [
+    ("mysql", "-p", false),
+    ("mysqladmin", "-p", false),
+    ("mariadb", "-p", false),
+    ("redis-cli", "-a", true),
+    ("valkey-cli", "-a", true),
+    ("cqlsh", "-p", true),
+    ("mongosh", "-p", true),
+    ("sshpass", "-p", true),
+];
 
 /// How a quote is spelled inside a quoted command, such as that of `sh -c`.
 const NESTED_QUOTES: [&str; 4] = [r#"\""#, r#"\\\""#, r"'\''", r#"'"'"'"#];
 
-pub(crate) fn is_secret_name(name: &str) -> bool {
+/// Whether an option or a variable may have `USER:PASSWORD` as its value.
+fn names_user(name: &str) -> bool {
     let name = name.to_ascii_lowercase();
-    let is_path = ["pwd", "oldpwd"].contains(&name.as_str()) || name.ends_with("file");
-    !is_path && NAMES.iter().any(|part| name.contains(part))
+    name == "-u" || ["user", "username", "login"].iter().any(|ending| name.ends_with(ending))
 }
 
-/// Whether an option only counts tokens or the like, as `--max-tokens 100` does.
-fn is_limit(name: &str, value: &str) -> bool {
-    name.split('-').any(|word| LIMITS.contains(&word)) && value.parse::<u32>().is_ok()
+/// The offset of the password in `USER:PASSWORD`. `None` for a URL, `HOST:PORT`, Docker's `UID:GID` and a reference.
+fn password_start(value: &str) -> Option<usize> {
+    let (user, password) = value.split_once(':')?;
+    let is_number = |text: &str| text.parse::<u32>().is_ok();
+    let is_address = is_number(password) && (is_number(user) || user == "localhost" || user.contains('.'));
+    let is_other = password.is_empty() || password.starts_with("//") || password.starts_with('$');
+    (!is_address && !is_other).then_some(user.len() + 1)
+}
+
+/// The offset at which the secret begins in the value of an option or a variable, if it has one.
+fn secret_start(name: &str, value: &str) -> Option<usize> {
+    match holds_secret(name, value) {
+        true => Some(0),
+        false => password_start(value).filter(|_| names_user(name)),
+    }
+}
+
+/// The option of `SHORT_OPTIONS` that the program named by `word` takes, and whether a space may follow it.
+fn short_option(word: &str) -> Option<(&'static str, bool)> {
+    let program = word.rsplit('/').next()?;
+    SHORT_OPTIONS
+        .iter()
+        .find(|(name, ..)| *name == program)
+        .map(|(_, option, may_be_apart)| (*option, *may_be_apart))
 }
 
 fn is_name_character(c: char) -> bool {
@@ -33,39 +62,68 @@ fn is_quote(c: char) -> bool {
     c == '\'' || c == '"'
 }
 
-/// The byte ranges of the secrets in `NAME=VALUE`, `--NAME VALUE` and `"NAME": "VALUE"`, in a line of shell or of a log. NAME
-/// must contain a word such as `password`. A reference such as `$TOKEN` and a limit such as `--max-tokens 100` are not secrets.
+/// The byte ranges of the secrets in `NAME=VALUE`, `--NAME VALUE`, `"NAME": "VALUE"` and the header `'NAME: VALUE'`, in a line of
+/// shell or of a log. [`holds_secret`] decides by NAME. They include the passwords in `--user USER:PASSWORD` and `mysql -pPASSWORD`.
+/// A reference such as `$TOKEN` is not a secret.
 pub(crate) fn named_values(text: &str) -> Vec<Range<usize>> {
     let mut found = Vec::new();
-    let mut at = 0;
+    let (mut at, mut awaited) = (0, None);
     while let Some(skipped) = text[at..].find(is_name_character) {
         let start = at + skipped;
+        if text[at..start].contains([';', '|', '&', '\n']) {
+            awaited = None;
+        }
         at = text.len() - text[start..].trim_start_matches(is_name_character).len();
+        let name = &text[start..at];
 
-        if let Some(value) = value_after(text, start..at) {
-            at = value.end;
+        let value = match awaited.take_if(|(option, _): &mut (&str, bool)| name.starts_with(*option)) {
+            Some((option, may_be_apart)) => {
+                let rest = &text[start + option.len()..];
+                value_at(text, start, if may_be_apart { rest.trim_start_matches(' ') } else { rest })
+            }
+            None => value_after(text, start..at),
+        };
+        awaited = short_option(name).or(awaited);
+        if let Some(value) = value {
+            at = at.max(value.end);
             found.push(value);
         }
     }
     found
 }
 
-/// If the given byte range of `text` is the name of a secret, returns the range of the value after it, without its outer quotes.
-/// `None` also if the value is missing, a reference such as `$TOKEN`, or a numeric limit.
+/// If the given byte range of `text` is a name that a secret follows, returns the range of that secret.
 fn value_after(text: &str, name_range: Range<usize>) -> Option<Range<usize>> {
-    let before = &text[..name_range.start];
     let rest = &text[name_range.end..];
-    let name = &text[name_range];
-    if !is_secret_name(name) {
-        return None;
-    }
+    let name = &text[name_range.clone()];
+    let is_quoted = text[..name_range.start].ends_with(is_quote);
 
-    // Skip the separator: `=`, the space after an option, or the colon of a JSON field.
+    // Skip the separator: `=`, the space after an option, or the colon of a header or a JSON field.
     let word = match rest.strip_prefix('=') {
         Some(word) => word,
         None if name.starts_with('-') && rest.starts_with(' ') => rest.trim_start(),
+        None if is_quoted && is_header(name) && rest.starts_with(": ") => rest[1..].trim_start(),
         None => json_string(rest)?,
     };
+    // In a log, `user=db:admin` is more likely a qualified name.
+    let may_have_password = names_user(name) && (name.starts_with('-') || !name.contains(char::is_lowercase));
+    if !may_have_password && !may_name_secret(name) {
+        return None;
+    }
+    let value = value_at(text, name_range.start, word)?;
+    let is_reference = is_header(name) && text[value.clone()].contains(" $");
+    let start = secret_start(name, &text[value.clone()]).filter(|_| !is_reference)?;
+    Some(value.start + start..value.end)
+}
+
+fn is_header(name: &str) -> bool {
+    name.eq_ignore_ascii_case("authorization") || name.starts_with("X-") || name.starts_with("x-")
+}
+
+/// The byte range of the value that `word`, a suffix of `text`, begins with, without its outer quotes. Its name begins at
+/// `name_start`. `None` if the value is missing, or a reference such as `$TOKEN`.
+fn value_at(text: &str, name_start: usize, word: &str) -> Option<Range<usize>> {
+    let before = &text[..name_start];
     // A value in escaped quotes ends at the matching escaped quote.
     if let Some(value) = in_nested_quotes(word) {
         let offset = text.len() - word.len();
@@ -85,7 +143,7 @@ fn value_after(text: &str, name_range: Range<usize>) -> Option<Range<usize>> {
     let outer_quote = before.chars().next_back().filter(|c| is_quote(*c));
     let length = word_length(value, own_quote.or(outer_quote), open_quote(before));
     let start = text.len() - value.len();
-    (length > 0 && !is_limit(name, &value[..length])).then_some(start..start + length)
+    (length > 0).then_some(start..start + length)
 }
 
 /// Given the text after a JSON field's name, returns it from the opening quote of the value. `None` if no string follows.
@@ -173,31 +231,39 @@ pub(super) fn url_passwords(text: &str) -> Vec<Range<usize>> {
     found
 }
 
-/// The offset at which a secret begins in a program's argument, given the argument before it. The secret extends to the end of
+/// The offset at which a secret begins in a program's argument, given the arguments before it. The secret extends to the end of
 /// the argument, because no shell splits it. `None` unless it follows an option such as `--password`, or is in `PASSWORD=VALUE`.
-pub(super) fn start_in_argument(previous: &str, argument: &str) -> Option<usize> {
+pub(super) fn start_in_argument(earlier: &[String], argument: &str) -> Option<usize> {
+    let previous = earlier.last().map_or("", String::as_str);
+    match earlier.iter().rev().find_map(|word| short_option(word)) {
+        Some((option, true)) if previous == option => return Some(0),
+        Some((option, _)) if argument.starts_with(option) => return Some(option.len()),
+        _ => {}
+    }
+
     let follows_option = previous.starts_with('-') && previous.chars().all(is_name_character);
-    if follows_option && is_secret_name(previous) && !argument.starts_with("--") {
-        return (!is_limit(previous, argument)).then_some(0);
+    if follows_option
+        && !argument.starts_with("--")
+        && let Some(start) = secret_start(previous, argument)
+    {
+        return Some(start);
     }
 
     let is_script = matches!(previous, "-c" | "-ec" | "-lc" | "-euc" | "-xc");
-    let name = assigned_name(argument).filter(|name| is_secret_name(name) && !is_script)?;
+    let name = assigned_name(argument).filter(|_| !is_script)?;
     let start = name.len() + 1;
-    (!is_limit(name, &argument[start..])).then_some(start)
+    Some(start + secret_start(name, &argument[start..])?)
 }
 
 /// A program's arguments, with the values of secret options and variables replaced by `REDACTED`.
 #[must_use]
 pub fn redacted_arguments(arguments: &[String]) -> Vec<String> {
     let mut kept = Vec::new();
-    let mut previous = "";
-    for argument in arguments {
-        kept.push(match start_in_argument(previous, argument) {
+    for (index, argument) in arguments.iter().enumerate() {
+        kept.push(match start_in_argument(&arguments[..index], argument) {
             Some(start) if start < argument.len() => format!("{}{MARK}", &argument[..start]),
             _ => argument.clone(),
         });
-        previous = argument;
     }
     kept
 }

@@ -13,6 +13,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use growler_checker::internal::ClientFailure;
+use growler_results::internal::masked_output;
 use growler_workloads::external::protocol::{self, Call, NotReady, Reply};
 use growler_workloads::workload::Description;
 use parking_lot::Mutex;
@@ -22,7 +23,7 @@ use super::linked::LinkedConnection;
 use super::log::Log;
 use super::process::{Breach, Process};
 use super::session::{Session, Sessions};
-use crate::spec::{Secrets, UserClient};
+use crate::spec::UserClient;
 
 /// The first and the longest pause before a restart. The pause doubles while the client keeps failing.
 const BACK_OFF: (Duration, Duration) = (Duration::from_millis(100), Duration::from_secs(2));
@@ -81,7 +82,6 @@ pub(super) struct Launcher {
     /// How long starting, `set-up` and `tear-down` may take.
     pub(super) patience: Duration,
     pub(super) logs: PathBuf,
-    pub(super) secrets: Arc<Secrets>,
     pub(super) clients: AtomicU64,
     /// How often each trouble occurred, with its first report.
     pub(super) troubles: Mutex<BTreeMap<Trouble, (u64, String)>>,
@@ -133,7 +133,7 @@ impl Client {
         Self {
             launcher: Arc::clone(launcher),
             node,
-            log: Arc::new(Log::new(path, Arc::clone(&launcher.secrets))),
+            log: Arc::new(Log::new(path)),
             process: None,
             linked: launcher.source.linked().map(|linked| {
                 LinkedConnection::new(
@@ -226,8 +226,7 @@ impl Client {
                     self.session = self.launcher.sessions.fresh();
                 }
                 let reply = linked.call(call, self.launcher.timeout, self.launcher.patience).await;
-                let reply =
-                    reply.map_err(|what| self.failed(Trouble::Bug, self.launcher.secrets.redact(&what)))?;
+                let reply = reply.map_err(|what| self.failed(Trouble::Bug, masked_output(&what)))?;
                 match reply {
                     Reply::Ok(value) => Reply::Ok(call.result(value).map_err(|why| {
                         self.failed(
@@ -241,8 +240,8 @@ impl Client {
             None => self.call_process(call, within).await?,
         };
         Ok(match reply {
-            Reply::Fail(error) => Reply::Fail(self.redact(&error)),
-            Reply::Info(error) => Reply::Info(self.redact(&error)),
+            Reply::Fail(error) => Reply::Fail(masked_output(&error)),
+            Reply::Info(error) => Reply::Info(masked_output(&error)),
             ok @ Reply::Ok(_) => ok,
         })
     }
@@ -299,17 +298,8 @@ impl Client {
         }
     }
 
-    /// Removes secrets from an error. `condition-failed` is never changed, even if it contains a password: the checks
-    /// depend on it.
-    fn redact(&self, error: &str) -> String {
-        match error {
-            growler_checker::history::CONDITION_FAILED => error.to_owned(),
-            _ => self.launcher.secrets.redact(error),
-        }
-    }
-
     fn quote(&self, line: &[u8]) -> String {
-        let text = self.launcher.secrets.redact(String::from_utf8_lossy(line).trim_end());
+        let text = masked_output(String::from_utf8_lossy(line).trim_end());
         format!("`{}`", text.chars().take(QUOTED).collect::<String>())
     }
 

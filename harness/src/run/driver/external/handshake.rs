@@ -11,7 +11,7 @@ use growler_workloads::external::workloads;
 
 use super::log::{DIRECTORY, Log};
 use super::process::{Breach, Process};
-use crate::spec::{CUSTOM, ClientCommand, ClusterFile, PROPOSE, Secrets};
+use crate::spec::{CUSTOM, ClientCommand, ClusterFile, PROPOSE};
 
 /// The request timeout that the client is given, as in a test with default options.
 const TIMEOUT_MS: u64 = 2_000;
@@ -25,9 +25,7 @@ pub(crate) async fn try_client(
     logs: &Path,
 ) -> Result<Vec<&'static str>, String> {
     let nodes: Vec<_> = endpoints.iter().map(|node| (node.name.clone(), node.url.clone())).collect();
-    let texts = nodes.iter().map(|(_, url)| url.as_str()).chain([command]);
-    let secrets = Arc::new(Secrets::of(texts).with(&file.vars.secrets()));
-    let log = Arc::new(Log::new(logs.join(DIRECTORY).join("doctor.log"), secrets));
+    let log = Arc::new(Log::new(logs.join(DIRECTORY).join("doctor.log")));
     let client = ClientCommand { command: command.to_owned(), folder: file.folder().to_owned() };
     let mut first_failure = None;
     // A client may exit when it is started for a workload that it does not know.

@@ -8,11 +8,10 @@ use std::io::{self, Write};
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use growler_results::internal::masked_output;
 use parking_lot::Mutex;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, BufReader};
 use tokio::process::ChildStderr;
-
-use crate::spec::Secrets;
 
 /// The directory of the client logs, within the run's directory.
 pub(super) const DIRECTORY: &str = "clients";
@@ -27,7 +26,6 @@ const TAIL: (usize, usize) = (5, 200);
 /// The log of one client, over all its restarts.
 pub(super) struct Log {
     path: PathBuf,
-    secrets: Arc<Secrets>,
     state: Mutex<State>,
 }
 
@@ -40,8 +38,8 @@ struct State {
 
 impl Log {
     /// A log whose file is created with its first line.
-    pub(super) fn new(path: PathBuf, secrets: Arc<Secrets>) -> Self {
-        Self { path, secrets, state: Mutex::default() }
+    pub(super) fn new(path: PathBuf) -> Self {
+        Self { path, state: Mutex::default() }
     }
 
     /// Copies `stderr` into the log, with secrets redacted and long lines cut. It reads to the end even when the log is full, so
@@ -51,7 +49,7 @@ impl Log {
         let (mut stderr, mut line, mut is_new_line) = (BufReader::new(stderr), Vec::new(), true);
         while let Ok(1..) = (&mut stderr).take(LONGEST_LINE as u64).read_until(b'\n', &mut line).await {
             if is_new_line {
-                let text = self.secrets.redact(String::from_utf8_lossy(&line).trim_end());
+                let text = masked_output(String::from_utf8_lossy(&line).trim_end());
                 let text: String = text.chars().take(LONGEST_LINE / 2).collect();
                 self.remember(&text);
                 self.write(&text);

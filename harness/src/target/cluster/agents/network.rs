@@ -15,6 +15,7 @@ use growler_nemesis::cluster::{
     CLIENTS, ClusterError, Flaw, Grudge, Impairment, Impairments, Network, NodeName,
 };
 use growler_nemesis::internal::{Effect, Filter, Loss, PeerRule, split_links};
+use growler_results::internal::masked_output;
 
 use super::Agents;
 
@@ -136,7 +137,7 @@ impl Agents {
                 && let Ok(filter) = self.filter(links.losses(name))
                 && let Err(why) = node.remote.filter(filter).await
             {
-                tracing::warn!("cannot update the links of {name}: {}", self.redact(&why));
+                tracing::warn!("cannot update the links of {name}: {}", masked_output(&why));
             }
         }
     }

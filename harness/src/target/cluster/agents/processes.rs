@@ -14,6 +14,7 @@ use futures_util::FutureExt;
 use futures_util::future::join_all;
 use growler_nemesis::cluster::{ClusterError, ProcessState, Shutdown};
 use growler_nemesis::internal::{Effect, RemoteExit};
+use growler_results::internal::masked_output;
 use tokio::task::JoinHandle;
 use tokio::time::{sleep, timeout};
 
@@ -376,7 +377,7 @@ impl Agents {
             return Err("it was started with another file, or other `--var` values".to_owned());
         }
 
-        node.remote.remove().await.map_err(|why| self.redact(&why))?;
+        node.remote.remove().await.map_err(|why| masked_output(&why))?;
         if self.responds(node).await {
             return Err(WRONG_PID.to_owned());
         }

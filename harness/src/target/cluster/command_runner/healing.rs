@@ -15,6 +15,7 @@ use std::time::Instant;
 
 use async_trait::async_trait;
 use growler_nemesis::cluster::{NodeName, ProcessState};
+use growler_results::internal::masked_output;
 
 use super::{CommandRunner, InFlight, Origin, Outage};
 use crate::spec::Variables;
@@ -38,7 +39,7 @@ fn upgrade_entry(node: &str) -> String {
 impl Heal for CommandRunner {
     fn open_faults(&self) -> Vec<OpenFault> {
         let entries = self.journal.broken().into_iter().filter(|(entry, _)| !self.is_own_upgrade(entry));
-        entries.map(|(name, command)| OpenFault { name, command: self.redact(&command) }).collect()
+        entries.map(|(name, command)| OpenFault { name, command: masked_output(&command) }).collect()
     }
 
     async fn try_heal(&self, entry: &str) -> Result<(), String> {
@@ -114,7 +115,7 @@ impl CommandRunner {
     /// This run's upgrade of an external node, if it has not been rolled back.
     pub(in crate::target::cluster) fn open_upgrade(&self, node: &str) -> Option<OpenFault> {
         let name = upgrade_entry(node);
-        let command = self.redact(&self.journal.command(&name)?);
+        let command = masked_output(&self.journal.command(&name)?);
         self.is_own_upgrade(&name).then_some(OpenFault { name, command })
     }
 

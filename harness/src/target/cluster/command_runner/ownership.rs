@@ -12,6 +12,7 @@ use std::time::Instant;
 
 use futures_util::future::join_all;
 use growler_nemesis::cluster::ProcessState;
+use growler_results::internal::masked_output;
 
 use super::{CommandRunner, FIRST_OBSERVATIONS, InFlight, LOOK_EVERY, NodeRecord, Origin, render};
 use crate::spec::Variables;
@@ -152,7 +153,7 @@ impl CommandRunner {
 
         notes.extend(self.skipped_tear_down());
 
-        notes.iter().map(|note| self.redact(note)).collect()
+        notes.iter().map(|note| masked_output(note)).collect()
     }
 
     /// Records that a node has been asked to leave the cluster, and may exit by itself.
@@ -188,7 +189,7 @@ impl CommandRunner {
         for (node, stop) in self.journal.started() {
             tracing::warn!(
                 "an earlier run started {node} and did not stop it; to stop it: `{}`",
-                self.redact(&stop)
+                masked_output(&stop)
             );
             self.journal.forget_start(&node);
         }

@@ -9,6 +9,7 @@
 //! growler.
 
 use growler_nemesis::cluster::NodeName;
+use growler_results::internal::masked_output;
 
 use super::{CommandRunner, Existence, FIRST_OBSERVATIONS, LOOK_EVERY};
 use crate::spec::{Condition, Variables};
@@ -62,7 +63,7 @@ impl CommandRunner {
             ));
         }
 
-        let command = self.redact(&command);
+        let command = masked_output(&command);
         tracing::warn!(
             "found no node, so tear-down will run at the end: `{command}`; to protect older data, {SET_EXISTS}"
         );

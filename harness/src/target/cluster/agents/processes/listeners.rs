@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use growler_nemesis::cluster::{NodeName, ProcessState};
+use growler_results::internal::masked_output;
 use tokio::net::TcpStream;
 use tokio::time::{sleep, timeout};
 
@@ -86,7 +87,7 @@ impl Agents {
             return Err(Unhealthy::Failed("its process is not running".to_owned()));
         }
 
-        let now = sockets.map_err(|why| Unhealthy::Unknown(self.redact(&why)))?.ports;
+        let now = sockets.map_err(|why| Unhealthy::Unknown(masked_output(&why)))?.ports;
         let missing = match self.file.nodes[name].agent().and_then(|keys| keys.listen_port) {
             Some(port) => (!now.contains(&port)).then(|| format!("port {port}")),
             None if self.own_endpoint(node).is_some() => None,
