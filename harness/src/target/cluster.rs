@@ -273,7 +273,7 @@ impl OwnCluster {
         Some(async move {
             loop {
                 if let Ok(said) = nodes.runner.holds("halt-when", &variables, &when).await {
-                    return format!("{when} (halt-when) succeeded: {}", masked_output(&said));
+                    return masked_output(&format!("{when} (halt-when) succeeded: {said}"));
                 }
                 tokio::time::sleep(HALTS_WITHIN).await;
             }

@@ -97,7 +97,7 @@ fn a_node_that_cannot_start_is_quoted_without_its_short_password() {
 
     // The message names the log that stays.
     let results = fs::read_to_string(home.path().join("runs/latest/results.json")).unwrap();
-    assert!(results.contains("see runs/c-set/") && !results.contains("growler-scratch"), "{results}");
+    assert!(results.contains("see runs/cluster-set/") && !results.contains("growler-scratch"), "{results}");
 }
 
 #[test]
@@ -125,20 +125,20 @@ fn trivial_passwords_change_no_verdict_alarm_or_probe() {
 [faults.probed]
 begin = "echo probed admin/{{ vars.password }} >>{{ log }}"
 end = ":"
-proof = { log = "probed admin/{{ vars.password }}" }
+proof = { log = "probed admin/PASSWORD" }
 [faults.searched]
 begin = "echo searched admin/{{ vars.password }} >>{{ log }}; echo $ALARM admin/{{ vars.password }} >>{{ log }}"
 end = ":"
 proof = "grep 'searched admin/{{ vars.password }}' {{ log }}"
 "#;
-    let fault = |name: &str, from: u64| json!({"fault": "custom", "targets": ["n1"], "detail": {"name": name}, "planned": [from * 1_000_000_000, (from + 2) * 1_000_000_000]});
+    let fault = |name: &str| json!({"fault": "custom", "targets": ["n1"], "detail": {"name": name}, "planned": [0, 600_000_000_000_u64]});
     for password in ["1", "ok", "test"] {
-        let home = home("as admin/{{ vars.password }}", faults);
+        let home = home("as admin/{{ vars.password }}", &faults.replace("PASSWORD", password));
         let home = home.path();
-        let plan = json!({"seed": 1, "faults": [fault("probed", 1), fault("searched", 4)]});
+        let plan = json!({"seed": 1, "faults": [fault("probed"), fault("searched")]});
         fs::write(home.join("plan.json"), plan.to_string()).unwrap();
         let test = format!(
-            "test {LITTLE} --plan plan.json --time 7s --var password={password} --min-ok 1 --min-exposure 0 --min-sensitivity 0"
+            "test {LITTLE} --plan plan.json --time 4s --var password={password} --min-ok 1 --min-exposure 0 --min-sensitivity 0"
         );
         let replay = format!("replay runs/latest --allow-commands -- --var password={password}");
 
@@ -162,17 +162,14 @@ proof = "grep 'searched admin/{{ vars.password }}' {{ log }}"
 #[ignore = "long"]
 fn a_servers_errors_lose_their_secrets() {
     let store = Store::start(&["--nodes", "1"]);
-    let body = r#"{"__type": "com.amazonaws.dynamodb.v20120810#InternalServerError", "message": "no login as admin/abc12"}"#;
+    let body = r#"{"__type": "com.amazonaws.dynamodb.v20120810#AccessDeniedException", "message": "no login as admin/abc12"}"#;
     for (operation, workload) in
         [("CreateTable", "register"), ("DeleteItem", "register"), ("DeleteItem", "api")]
     {
         let home = tempfile::tempdir().unwrap();
-        let url = answering(store.url(), operation, 500, body);
+        let url = answering(store.url(), operation, 400, body);
         let out = home.path().join("runs");
-        let test = TestRun::new(&out)
-            .endpoint(&url)
-            .option("--workload", workload)
-            .options("--time 3s --table-wait 3s");
+        let test = TestRun::new(&out).endpoint(&url).option("--workload", workload).options("--time 3s");
         test.command().env("DB_PASS", "abc12").output().unwrap();
         assert!(
             !files_with(&latest(&out).canonicalize().unwrap(), "admin/REDACTED").is_empty(),

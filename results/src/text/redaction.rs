@@ -18,6 +18,7 @@
 pub(crate) mod known;
 pub(crate) mod names;
 mod occurrence;
+mod rarity;
 mod spelling;
 pub(crate) mod stream;
 pub(crate) mod supplied;

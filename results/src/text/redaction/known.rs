@@ -12,7 +12,8 @@ use parking_lot::RwLock;
 use serde_json::Value;
 
 use super::names::holds_secret;
-use super::occurrence::{LONG_CHARS_MIN, Source, is_plain};
+use super::occurrence::Source;
+use super::rarity::{LONG_CHARS_MIN, is_plain};
 use super::spelling::{Pattern, percent_decoded, shell_decoded};
 use super::supplied::{named_values, replaced, start_in_argument, url_passwords};
 

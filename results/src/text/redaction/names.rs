@@ -154,7 +154,7 @@ pub fn holds_secret(name: &str, value: &str) -> bool {
     let is_possible = match meaning(name) {
         Meaning::Secret => true,
         Meaning::Doubtful => {
-            let is_unusual = value.len() >= DOUBTFUL_CHARS_MIN || super::occurrence::is_distinctive(value);
+            let is_unusual = value.len() >= DOUBTFUL_CHARS_MIN || super::rarity::is_distinctive(value);
             is_unusual && !is_among(&METHODS)
         }
         Meaning::Other => false,

@@ -4,12 +4,7 @@ use std::ops::Range;
 use std::path::Path;
 
 use super::names::is_secret_name;
-
-/// A secret of fewer characters is *short*.
-pub(super) const LONG_CHARS_MIN: usize = 6;
-
-/// The maximum length of a plain secret. It is the length of `linearizable`, a word that growler itself prints.
-const WORD_CHARS_MAX: usize = 12;
+use super::rarity::{is_distinctive, is_plain, is_short};
 
 /// Shorter plain secrets are not redacted in growler's own text, where they are common: `growler`, `secret` and `testing` are
 /// typical dummy keys.
@@ -51,27 +46,6 @@ pub(super) enum Source {
     Command,
     /// What another program printed or responded.
     Output,
-}
-
-/// Whether a secret is an ordinary word such as `postgres`, or a number that a date may contain.
-pub(super) fn is_plain(secret: &str) -> bool {
-    let is_word = secret.bytes().all(|byte| matches!(byte, b'a'..=b'z' | b'-' | b'_'));
-    secret.len() <= WORD_CHARS_MAX && (is_word || secret.bytes().all(|byte| byte.is_ascii_digit()))
-}
-
-fn is_short(secret: &str) -> bool {
-    secret.chars().nth(LONG_CHARS_MIN - 1).is_none()
-}
-
-/// Whether a secret will not occur by chance. A short one must mix three kinds of character.
-pub(super) fn is_distinctive(secret: &str) -> bool {
-    if !is_short(secret) {
-        return !is_plain(secret);
-    }
-    let kinds: [fn(char) -> bool; 4] = [char::is_lowercase, char::is_uppercase, char::is_numeric, |c| {
-        !c.is_alphanumeric() && !":/.-_ ".contains(c)
-    }];
-    secret.len() >= 4 && kinds.into_iter().filter(|kind| secret.contains(*kind)).count() >= 3
 }
 
 impl Source {
