@@ -13,11 +13,18 @@ use super::TestOptions;
 /// Shorter AWS credentials are placeholders for local servers, such as `any` and `test`.
 const AWS_CHARS_MIN: usize = 12;
 
+/// How the names of variables end in which a CI service passes prose, such as "Document the --password option", and those of the
+/// functions that Bash exports.
+const PROSE: [&str; 4] = ["_MESSAGE", "_TITLE", "_DESCRIPTION", "%%"];
+
 /// Registers the secrets in the environment, which every child process inherits.
 pub(crate) fn register_environment() {
     let mut set = SecretSet::default();
     for (name, value) in std::env::vars_os() {
-        add_variable(&mut set, &name.to_string_lossy(), &value.to_string_lossy());
+        let name = name.to_string_lossy();
+        if !PROSE.iter().any(|ending| name.ends_with(ending)) {
+            add_variable(&mut set, &name, &value.to_string_lossy());
+        }
     }
     set.register();
 }

@@ -76,8 +76,12 @@ impl SecretSet {
 
     /// Adds the secrets in a line of shell or a URL: the passwords of URLs, and the values after names such as `password`.
     pub fn add_line(&mut self, line: &str) {
-        for range in url_passwords(line) {
-            let password = &line[range];
+        for password in url_passwords(line).into_iter().map(|range| &line[range]) {
+            // The `@` may belong to a later word, as in `curl http://h:80/ && ssh me@h`.
+            let after_port = password.trim_start_matches(|c: char| c.is_ascii_digit());
+            if password.contains('\n') || (after_port.starts_with(['/', ' ']) && password.contains(' ')) {
+                continue;
+            }
             self.add_value(password);
             self.add_value(&percent_decoded(password));
         }
@@ -271,9 +275,10 @@ mod tests {
         secrets.add_variable("JAVA_OPTS", "-Xmx1g -Ddb.password=Tr0ub4dor");
         secrets.add_variable("REGISTRY_AUTH", "me:hunter2");
         secrets.add_line("db --secret {{ shared }}/secret --password 'a b'");
+        secrets.add_line("until curl http://h:80; do\nsleep 1\ndone\nssh me@h");
         assert_eq!(
-            secrets.redact("{{ a service } Bgkqhk2 Tr0ub4dor hunter2"),
-            "{{ a service } REDACTED REDACTED REDACTED"
+            secrets.redact("done {{ a service } Bgkqhk2 Tr0ub4dor hunter2"),
+            "done {{ a service } REDACTED REDACTED REDACTED"
         );
     }
 }
