@@ -40,8 +40,8 @@ pub(crate) struct Session {
     connector: Arc<Connector>,
     tenancy: Arc<Tenancy>,
     interrupt: Interrupt,
-    /// Each window moves the new lines into its own directory.
-    logs: LiveLogs,
+    /// Each window moves the new lines into its own directory. `None` for endpoints, which have no logs.
+    logs: Option<LiveLogs>,
 }
 
 impl Session {
@@ -61,12 +61,14 @@ impl Session {
         }
         let access = spec.target.access().cloned().unwrap_or_default();
         let connector = Arc::new(Connector::new(&access).await.usage()?);
-        let logs = LiveLogs::create(Some(Arc::clone(&connector))).environment()?;
+        let has_logs = spec.target.endpoints().is_none();
+        let logs =
+            has_logs.then(|| LiveLogs::create(Some(Arc::clone(&connector)))).transpose().environment()?;
         // If the system does not start, there is no window to keep the logs that say why.
         let kept = spec.out.join(format!(".watch-{}", std::process::id()));
-        logs.announce(&kept);
-        let system = System::start(spec, logs.path()).await;
-        if system.is_err() {
+        logs.iter().for_each(|logs| logs.announce(&kept));
+        let system = System::start(spec, logs.as_ref().map(LiveLogs::path).unwrap_or_default()).await;
+        if let Some(logs) = logs.as_ref().filter(|_| system.is_err()) {
             logs.copy_to(&kept, &[], RunClock::start()).stop().iter().for_each(|note| warning(note));
         }
         let system = system.environment()?;
@@ -109,9 +111,8 @@ impl Session {
         self.tenancy.health.listener.window_begins(number, run.folder.path());
 
         let nodes = self.system.nodes();
-        let has_logs = self.spec.target.endpoints().is_none();
-        let copying =
-            has_logs.then(|| self.logs.copy_to(&run.folder.path().join("nodes"), &nodes, run.clock));
+        let kept = run.folder.path().join("nodes");
+        let copying = self.logs.as_ref().map(|logs| logs.copy_to(&kept, &nodes, run.clock));
         let began = run.begin_phase(PhaseKind::SetUp, "");
         run.use_system(&self.system, began).await;
         run.notes.warnings.extend(copying.into_iter().flat_map(Copying::stop));
