@@ -1,25 +1,29 @@
 //! The run's monotonic clock. Every time in the history, the plan and the report is in its nanoseconds.
+//!
+//! It stands still while growler does not run. So no deadline that is measured by those times includes such a *stop*, whether
+//! during the run or in a later check.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use growler_clock::Moment;
 use growler_results::internal::nodes::Time;
 
 /// Time since the run began. Copies share the same beginning.
 #[derive(Debug, Clone, Copy)]
 pub struct RunClock {
     began: Instant,
+    zero: Moment,
 }
 
 impl RunClock {
     /// Starts a clock at zero.
     pub fn start() -> Self {
-        Self { began: Instant::now() }
+        Self::since(Instant::now())
     }
 
-    #[cfg(test)]
     pub(crate) fn since(began: Instant) -> Self {
-        Self { began }
+        Self { began, zero: Moment::of(began) }
     }
 
     pub(crate) fn began(&self) -> Instant {
@@ -28,7 +32,18 @@ impl RunClock {
 
     /// Time since the run began.
     pub fn elapsed(&self) -> Duration {
-        self.began.elapsed()
+        self.zero.elapsed()
+    }
+
+    /// The real time since the run began, including stops.
+    pub(crate) fn age(&self) -> Duration {
+        self.zero.age()
+    }
+
+    /// The time and the length of each stop so far.
+    pub(crate) fn stops(&self) -> Vec<(Time, Duration)> {
+        let stops = self.zero.later_stops().into_iter();
+        stops.map(|stop| (Time::from_ns(nanoseconds(stop.at.since(self.zero))), stop.length)).collect()
     }
 
     /// Nanoseconds since the run began.
@@ -38,7 +53,7 @@ impl RunClock {
 
     /// A moment of the host's monotonic clock, as nanoseconds since the run began.
     pub fn at_ns(&self, moment: Instant) -> u64 {
-        nanoseconds(moment.saturating_duration_since(self.began))
+        nanoseconds(Moment::of(moment).since(self.zero))
     }
 
     pub(crate) fn now(&self) -> Time {
@@ -47,14 +62,14 @@ impl RunClock {
 
     /// As [`Self::at_ns`], also for a moment before the run.
     pub(crate) fn time_of(&self, moment: Instant) -> Time {
-        let before = Time::from_ns(nanoseconds(self.began.saturating_duration_since(moment)));
+        let before = Time::from_ns(nanoseconds(self.zero.since(Moment::of(moment))));
         Time(Time::from_ns(self.at_ns(moment)).0 - before.0)
     }
 
     /// The time in the run of a past reading of this machine's wall clock.
     pub(crate) fn time_of_timestamp(&self, timestamp: jiff::Timestamp) -> Time {
         let age = Duration::try_from(jiff::Timestamp::now().duration_since(timestamp)).unwrap_or_default();
-        Time(self.now().0 - Time::from_ns(nanoseconds(age)).0)
+        Instant::now().checked_sub(age).map_or(Time(i64::MIN), |moment| self.time_of(moment))
     }
 
     /// The clock as the recorder and the nemesis take it.

@@ -80,7 +80,7 @@ impl Docker {
         if self.shows_progress {
             return self.run_without_limit().await;
         }
-        let finished = tokio::time::timeout(TIMEOUT, self.run_without_limit()).await;
+        let finished = growler_clock::timeout(TIMEOUT, self.run_without_limit()).await;
         finished.map_err(|_| anyhow!("Docker did not respond within {TIMEOUT:?}"))?
     }
 

@@ -43,6 +43,7 @@ mod window;
 use std::sync::Arc;
 use std::time::Duration;
 
+use growler_clock::Heartbeat;
 use growler_nemesis::Plan;
 use growler_nemesis::internal::ScenarioReport;
 use growler_results::history::Recorder;
@@ -238,7 +239,10 @@ impl Run {
     /// Runs all phases, then checks the history and writes the report.
     async fn finish(mut self) -> Finished {
         self.write_test();
-        self.with_system().await;
+        match Heartbeat::start() {
+            Ok(_heartbeat) => self.with_system().await,
+            Err(e) => self.notes.environment.push(format!("cannot start a thread: {e}")),
+        }
         self.close_files();
         let record = self.take_record();
 

@@ -64,6 +64,7 @@ mod shrink;
 mod shutdown;
 mod spending;
 mod ssh;
+mod stops;
 mod store;
 mod suite;
 mod suite_options;

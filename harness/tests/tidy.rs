@@ -17,7 +17,8 @@ fn root() -> PathBuf {
 
 fn sources() -> Vec<(PathBuf, String)> {
     let mut found = Vec::new();
-    for room in ["checker", "workloads", "nemesis", "results", "store", "harness", "bench", "tools"] {
+    for room in ["checker", "clock", "workloads", "nemesis", "results", "store", "harness", "bench", "tools"]
+    {
         collect(&root().join(room), "rs", &mut found);
     }
     assert!(found.len() > 50, "only {} source files found", found.len());
@@ -53,13 +54,21 @@ fn collect(folder: &Path, extension: &str, found: &mut Vec<(PathBuf, String)>) {
 fn crates_import_only_what_the_house_plan_allows() {
     let allowed: BTreeMap<&str, &[&str]> = BTreeMap::from([
         ("growler-checker", &[][..]),
-        ("growler-nemesis", &[]),
+        ("growler-clock", &[]),
+        ("growler-nemesis", &["growler-clock"]),
         ("growler-store", &[]),
-        ("growler-workloads", &["growler-checker"]),
+        ("growler-workloads", &["growler-checker", "growler-clock"]),
         ("growler-results", &["growler-checker"]),
         (
             "growler",
-            &["growler-checker", "growler-workloads", "growler-nemesis", "growler-results", "growler-store"],
+            &[
+                "growler-checker",
+                "growler-clock",
+                "growler-workloads",
+                "growler-nemesis",
+                "growler-results",
+                "growler-store",
+            ],
         ),
         ("growler-shared-features", &["growler-nemesis", "growler-results"]),
         ("growler-zoo", &["growler-workloads"]),
@@ -92,7 +101,7 @@ fn crates_import_only_what_the_house_plan_allows() {
 #[test]
 fn the_map_has_every_room() {
     let map = std::fs::read_to_string(root().join("ARCHITECTURE.md")).unwrap();
-    for room in ["checker", "workloads", "nemesis", "results", "store", "harness"] {
+    for room in ["checker", "clock", "workloads", "nemesis", "results", "store", "harness"] {
         let (_, section) = map.split_once(&format!("\n{room}/ ")).unwrap();
         let section: String = section.lines().skip(1).take_while(|line| line.starts_with("  ")).collect();
         let words: BTreeSet<&str> = section.split([' ', ',', ';', ':']).collect();

@@ -214,7 +214,7 @@ impl Stage {
     /// The known leaders of all partitions, sorted.
     pub async fn leaders(&self) -> Vec<NodeName> {
         let Some(roles) = self.cluster.roles() else { return Vec::new() };
-        let leaders = tokio::time::timeout(LEADERS_TIMEOUT, roles.leaders()).await.unwrap_or_default();
+        let leaders = growler_clock::timeout(LEADERS_TIMEOUT, roles.leaders()).await.unwrap_or_default();
         let leaders: BTreeSet<NodeName> = leaders.into_values().flatten().collect();
         // A removed node may still believe that it leads.
         let serving = self.roster.serving();

@@ -4,8 +4,8 @@
 //! after more items than any workload writes ([`MOST`]), or after the time of [`PATIENCE`] requests.
 
 use futures_util::future::join_all;
+use growler_clock::Moment;
 use serde::Serialize;
-use tokio::time::Instant;
 
 use crate::dynamodb::request::{InPages, Query, QueryOutput, Scan, request};
 use crate::dynamodb::{Answer, Client, Item, Outcome, Pairs, Text, exchange};
@@ -144,7 +144,7 @@ pub(crate) async fn whole(client: &Client, node: usize, request: impl InPages) -
 /// Requests each page once, from one node. The first failure ends the read. Pages carry no versions.
 async fn paginate(client: &Client, node: usize, mut request: impl InPages) -> Answer<Pages> {
     let (mut pages, mut items) = (Vec::new(), 0);
-    let began = Instant::now();
+    let began = Moment::now();
     loop {
         let Answer { outcome, partition, .. } = client.send(node, &request).await;
         let ended = |outcome| Answer { outcome, partition, versioning: None };

@@ -24,6 +24,7 @@ mod verdicts;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use growler_clock::Heartbeat;
 use growler_results::verdict::Verdict;
 use tokio::sync::mpsc;
 
@@ -68,6 +69,7 @@ pub(crate) fn watch(options: WatchOptions, test: TestOptions) -> Result<Verdict,
     // Before growler enters its namespaces.
     let listener = options.metrics.bind().environment()?;
     prepare(spec)?;
+    let _heartbeat = Heartbeat::start().environment()?;
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build().environment()?;
     let reporter = Arc::new(Reporter::new(metrics, alarms));
     let verdict = runtime.block_on(async {

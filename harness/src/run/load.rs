@@ -61,6 +61,7 @@ use super::load::rerouting::Rerouting;
 use super::load::scheduled_events::ScheduledEvents;
 use super::recording::exchanges::ExchangeRecorder;
 use super::recording::stalls::Stalls;
+use super::recording::stops::ClockJumps;
 use crate::clock::{RunClock, nanoseconds};
 use crate::target::Route;
 
@@ -87,6 +88,8 @@ struct Source {
     minimums: Minimums,
     /// None if stale final reads are not repeated.
     stale_finals: Option<StaleFinals>,
+    /// None unless a check compares the history's times with the servers' clocks.
+    clock_jumps: Option<ClockJumps>,
     /// Whether the final reads have begun.
     is_ending: bool,
     /// The number of pending test cases that the generator dropped when the load ended.
@@ -144,6 +147,7 @@ impl Load {
                 long_lags: Vec::new(),
                 minimums: Minimums::default(),
                 stale_finals: None,
+                clock_jumps: None,
                 is_ending: false,
             }),
             recorder,
@@ -426,7 +430,7 @@ impl Load {
         let begun = std::iter::once(&op).chain(at_once).map(begin).collect();
         for (other, after) in op.with.iter().filter_map(|other| Some((other, other.after?))) {
             let event = invoked(other, processes.take(), context.client, node.cloned());
-            source.scheduled.keep(context.time + after, event);
+            source.scheduled.keep(self.clock.age() + after, event);
         }
         (op, begun)
     }
@@ -466,7 +470,7 @@ impl Load {
         tokio::select! {
             biased;
             _ = mode.wait_for(|m| *m != Mode::Go) => Arrival::ModeChanged,
-            () = tokio::time::sleep(wait) => Arrival::At(nanoseconds(at)),
+            () = growler_clock::sleep(wait) => Arrival::At(nanoseconds(at)),
         }
     }
 }

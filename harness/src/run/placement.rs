@@ -6,10 +6,11 @@
 
 use std::time::Duration;
 
+use growler_clock::Moment;
 use growler_nemesis::cluster::{Cluster, Placement};
 use growler_nemesis::{Roster, Standing};
 use growler_results::verdict::{CellPlacement, FinalPlacement, PartitionPlacement};
-use tokio::time::{Instant, sleep};
+use tokio::time::sleep;
 
 use crate::clock::nanoseconds;
 
@@ -24,7 +25,7 @@ pub(crate) async fn settled(cluster: &dyn Cluster, roster: &Roster, recovery: Du
     record.members = roster.with(&[Standing::Joining, Standing::Member, Standing::Leaving]);
     record.zones = cluster.zones();
     let Some(placements) = cluster.placements() else { return record };
-    let began = Instant::now();
+    let began = Moment::now();
     loop {
         let is_last = began.elapsed() >= recovery.max(SETTLES_WITHIN);
         (record.cells, record.error) = match placements.placement().await {

@@ -19,6 +19,7 @@ use serde::{Deserialize, Serialize};
 use super::fail_fast::Alarm;
 use super::faults::disruptions::FaultRecord;
 use super::load::readers;
+use super::recording::stops;
 use super::{Notes, Run, power_losses, reach};
 use crate::clock::nanoseconds;
 use crate::spec::{ClusterFile, TestSpec, missing_crash_points};
@@ -86,6 +87,7 @@ impl Run {
         self.notes.internal.extend(crate::panics::seen());
         self.notes.environment.extend(self.custom.as_ref().and_then(|custom| custom.finish()));
         self.notes.warnings.extend(self.node_log.note());
+        self.notes.typed.extend(stops::note(self.clock));
 
         self.note_disruptions();
 

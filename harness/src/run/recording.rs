@@ -9,3 +9,4 @@ pub(crate) mod marks;
 pub(crate) mod node_log;
 pub(crate) mod outside_cpu;
 pub(crate) mod stalls;
+pub(crate) mod stops;

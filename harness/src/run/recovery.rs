@@ -32,6 +32,7 @@ use self::health::Progress;
 use super::control::EarlyEnd;
 use super::driver::Driver;
 use super::recording::node_log::NodeLog;
+use super::recording::outside_cpu::CpuGauge;
 use super::recording::stalls::{Demand, Stalls};
 use crate::clock::{RunClock, nanoseconds};
 use crate::target::{DiskFaults, Route, refusing};
@@ -69,6 +70,8 @@ pub(crate) struct Probes {
     /// misses even this deadline resets it to zero, and so does the next scenario.
     pub(crate) catch_up_time: Arc<Mutex<Duration>>,
     pub(crate) log: NodeLog,
+    /// `None` if the CPU is not sampled.
+    pub(crate) cpu: Option<CpuGauge>,
 }
 
 impl Probes {
@@ -162,7 +165,7 @@ impl Probes {
         for (index, name) in
             self.nodes.iter().enumerate().filter(|(_, name)| self.disk_faults.is_corrupted(name))
         {
-            let patience = tokio::time::sleep(CORRUPTED_WAIT);
+            let patience = growler_clock::sleep(CORRUPTED_WAIT);
             let round = self
                 .measure_through(|node| node == name, Occasion::EndOfLoad, self.clock.now(), patience)
                 .await;
@@ -195,7 +198,7 @@ impl Probes {
             biased;
             () = all_served => None,
             () = cut_short => Some(self.clock.now()),
-            () = tokio::time::sleep(left) => None,
+            () = growler_clock::sleep(left) => None,
         };
         drop(pending);
         if self.clock.now_ns() >= deadline_ns {

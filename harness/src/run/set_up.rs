@@ -63,7 +63,7 @@ impl Run {
             self.clock,
         );
         let cpu = CpuSampler::start(system, self.clock);
-        if let Err(e) = self.with_driver(system, began).await {
+        if let Err(e) = self.with_driver(system, began, cpu.as_ref()).await {
             self.notes.environment.push(format!("{e:#}"));
         }
         self.test.outside_cpu = cpu.and_then(CpuSampler::stop);
@@ -84,7 +84,12 @@ impl Run {
         }
     }
 
-    async fn with_driver(&mut self, system: &System, began: u64) -> anyhow::Result<()> {
+    async fn with_driver(
+        &mut self,
+        system: &System,
+        began: u64,
+        cpu: Option<&CpuSampler>,
+    ) -> anyhow::Result<()> {
         if !self.start_custom(system).await? {
             self.end_phase(PhaseKind::SetUp, began);
             return Ok(());
@@ -128,6 +133,7 @@ impl Run {
                     deadline: self.spec.recovery,
                     catch_up_time: Arc::default(),
                     log: self.node_log.clone(),
+                    cpu: cpu.map(CpuSampler::gauge),
                 };
                 let scene = Scene { system, driver: &driver, probes: &probes, before };
                 if let Err(e) = self.load_along_route(&scene).await {

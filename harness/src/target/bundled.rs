@@ -16,11 +16,12 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use anyhow::{Context, anyhow, bail};
 use futures_util::future::join_all;
 use growler_checker::internal::CollectTree;
+use growler_clock::Moment;
 use growler_nemesis::cluster::{CLIENTS, NodeName, ProcessState, Processes};
 use growler_nemesis::{ClockPages, ProxyNetwork};
 use growler_store::node::Style;
@@ -96,14 +97,14 @@ impl Bundled {
         for started in join_all(members.iter().map(|node| cluster.processes.start(node))).await {
             started?;
         }
-        let deadline = Instant::now() + READY;
+        let deadline = Moment::now() + READY;
         loop {
             let readiness = cluster.ready().await;
             if let Some(exit) = cluster.processes.unexpected_exits().first() {
                 bail!("node {} exited with {}", exit.node, exit.status);
             }
             let Err(missing) = readiness else { return Ok(()) };
-            if Instant::now() > deadline {
+            if Moment::now() > deadline {
                 bail!("the nodes were not ready within {READY:?}: {missing}");
             }
             tokio::time::sleep(LOOK_EVERY).await;

@@ -248,7 +248,7 @@ impl OwnCluster {
                         // Time out before the file's own deadline, whose expiry would be taken for "does not lead".
                         let within = SAMPLED_WITHIN.min(nodes.file.deadline / 2);
                         let asked =
-                            tokio::time::timeout(within, nodes.runner.holds("leads", &variables, &leads));
+                            growler_clock::timeout(within, nodes.runner.holds("leads", &variables, &leads));
                         Some(if asked.await.ok()?.is_ok() { vec![String::new()] } else { Vec::new() })
                     })
                 }),
@@ -492,7 +492,7 @@ impl Roles for Nodes {
         let asked = asked.map(|(node, leads)| async move {
             let variables = self.node_variables.get(node)?;
             let answer =
-                tokio::time::timeout(LEADS_WITHIN, self.runner.holds("leads", variables, leads)).await;
+                growler_clock::timeout(LEADS_WITHIN, self.runner.holds("leads", variables, leads)).await;
             answer.is_ok_and(|leads| leads.is_ok()).then(|| (node.clone(), Some(node.clone())))
         });
         join_all(asked).await.into_iter().flatten().collect_tree()

@@ -2,10 +2,11 @@
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use anyhow::{Context, anyhow};
 use futures_util::future::join_all;
+use growler_clock::{Moment, timeout};
 use growler_nemesis::ProxyNetwork;
 use growler_nemesis::cluster::{CLIENTS, Cluster, Network, NodeName};
 use growler_nemesis::internal::{Upstream, bind_proxies};
@@ -86,7 +87,7 @@ async fn wait_for(urls: &[String], longest: Duration) -> anyhow::Result<()> {
     if longest.is_zero() {
         return Ok(());
     }
-    let deadline = Instant::now() + longest;
+    let deadline = Moment::now() + longest;
     for url in urls {
         let accepted = await_connection(url, deadline).await;
         accepted.with_context(|| format!("no connection was accepted within {longest:?} (--wait)"))?;
@@ -120,7 +121,7 @@ async fn choose(addresses: &[SocketAddr]) -> SocketAddr {
 }
 
 async fn reception(address: SocketAddr) -> Reception {
-    match tokio::time::timeout(SILENT_AFTER, TcpStream::connect(address)).await {
+    match timeout(SILENT_AFTER, TcpStream::connect(address)).await {
         Ok(Ok(_)) => Reception::Accepts,
         Ok(Err(e)) if e.kind() == std::io::ErrorKind::ConnectionRefused => Reception::Refuses,
         Ok(Err(_)) => Reception::Unreachable,
@@ -144,7 +145,7 @@ pub(super) async fn addresses(url: &str) -> anyhow::Result<Vec<SocketAddr>> {
 /// The first address of a URL that accepts a connection. `localhost` has two, and a server may listen on only one.
 pub(super) async fn find(url: &str) -> anyhow::Result<SocketAddr> {
     let address = resolve(url).await?;
-    let why = match tokio::time::timeout(CONNECTS_WITHIN, TcpStream::connect(address)).await {
+    let why = match timeout(CONNECTS_WITHIN, TcpStream::connect(address)).await {
         Ok(Ok(_)) => return Ok(address),
         Ok(Err(e)) => anyhow::Error::new(e).context(address),
         Err(_) => anyhow!("{address}: no connection within {CONNECTS_WITHIN:?}"),
@@ -153,9 +154,9 @@ pub(super) async fn find(url: &str) -> anyhow::Result<SocketAddr> {
 }
 
 /// Waits until a URL accepts a connection. After `deadline`, fails with the last attempt's error.
-pub(super) async fn await_connection(url: &str, deadline: Instant) -> anyhow::Result<()> {
+pub(super) async fn await_connection(url: &str, deadline: Moment) -> anyhow::Result<()> {
     while let Err(e) = find(url).await {
-        if Instant::now() >= deadline {
+        if Moment::now() >= deadline {
             return Err(e);
         }
         tokio::time::sleep(LOOK_EVERY).await;
@@ -189,7 +190,7 @@ mod tests {
         let server = second.listen(8).unwrap();
         network.node_up("n1").unwrap();
         let _client = TcpStream::connect(network.address(CLIENTS, "n1").unwrap()).await.unwrap();
-        assert!(tokio::time::timeout(Duration::from_secs(60), server.accept()).await.is_ok());
+        assert!(timeout(Duration::from_secs(60), server.accept()).await.is_ok());
         assert_eq!(choose(&addresses).await, addresses[1]);
     }
 

@@ -100,9 +100,7 @@ fn a_copy_of_a_stack_is_tested_and_removed_beside_the_original() {
 
     let forgetting = read("forgetting.log");
     assert!(forgetting.contains("has lost growler's table"), "{forgetting}");
-    // Beside other tests, the machine may be busy, and the nodes may then only be slow to load the table.
-    let is_excused = forgetting.contains("verdict: unknown") && forgetting.contains("the machine was busy");
-    assert!(forgetting.contains("verdict: violation") || is_excused, "{forgetting}");
+    assert!(forgetting.contains("verdict: violation"), "{forgetting}");
 
     assert!(read("clean.log").contains("removed the stack growler-"), "{}", read("clean.log"));
     assert_eq!(read("after"), read("before"));

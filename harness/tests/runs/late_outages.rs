@@ -2,8 +2,12 @@
 #![allow(clippy::unwrap_used, reason = "a test may panic")]
 
 use std::fs;
+use std::process::Command;
 
+use nix::sched::{CpuSet, sched_getcpu, sched_setaffinity};
 use nix::sys::signal::{Signal, kill};
+use nix::unistd::Pid;
+use serde_json::Value;
 
 use super::endpoints::plan_of_delays;
 use crate::support::{TestRun, children_of, code, eventually, json, latest};
@@ -35,4 +39,30 @@ fn a_run_does_not_pass_if_a_bundled_node_hangs_after_the_last_recovery() {
     }
     let checked = crate::support::run(&["check", "--json", run.to_str().unwrap()]);
     assert_eq!(serde_json::from_slice::<serde_json::Value>(&checked.stdout).unwrap(), results);
+}
+
+#[test]
+#[ignore = "long"]
+fn a_busy_machine_does_not_excuse_a_node_that_hangs_although_it_gets_cpu() {
+    // The processes that this thread starts share its core with one that takes all spare time.
+    let mut core = CpuSet::new();
+    core.set(sched_getcpu().unwrap()).unwrap();
+    sched_setaffinity(Pid::from_raw(0), &core).unwrap();
+    let spin = ["-n", "19", "timeout", "200", "sh", "-c", "while :; do :; done"];
+    let mut spinner = Command::new("nice").args(spin).spawn().unwrap();
+
+    let out = tempfile::tempdir().unwrap();
+    let mut running = TestRun::new(&out).options("--time 5s --rate 20 --recovery 4s").start();
+    running.wait_for_line("main");
+    kill(children_of(running.pid())[0], Signal::SIGSTOP).unwrap();
+    let (status, said) = running.wait();
+    kill(Pid::from_raw(spinner.id().cast_signed()), Signal::SIGTERM).unwrap();
+    spinner.wait().unwrap();
+
+    let events = fs::read_to_string(latest(out.path()).join("node-events.jsonl")).unwrap();
+    let wait = events.lines().find(|line| line.contains("cpu-wait")).expect(&events);
+    let wait: Value = serde_json::from_str(wait).unwrap();
+    let [waited, measured] = ["waited_ns", "measured_ns"].map(|name| wait[name].as_u64().unwrap());
+    // Beside other tests, the run may really be starved.
+    assert_eq!(code(status), if waited < measured / 2 { 1 } else { 3 }, "{wait}: {said:#?}");
 }

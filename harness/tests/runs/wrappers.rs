@@ -58,19 +58,21 @@ fn knows_exit_status() -> bool {
 #[test]
 #[ignore = "long"]
 fn a_supervisor_hides_neither_a_crash_nor_a_restart() {
-    let cases = [(Signal::SIGABRT, true, "died of SIGABRT"), (Signal::SIGTERM, false, "which is no crash")];
-    for (signal, is_crash, said) in cases {
+    let cases = [
+        (Signal::SIGABRT as i32, true, "died of SIGABRT"),
+        (-101, true, "exited with status 101"),
+        (Signal::SIGTERM as i32, false, "which is no crash"),
+    ];
+    for (end, is_crash, said) in cases {
         let directory = directory_with_server();
-        let run = format!(
-            "ulimit -c 0; while true; do python3 server.py {{{{ port.client }}}} {}; done",
-            signal as i32
-        );
+        let run = format!("ulimit -c 0; while true; do python3 server.py {{{{ port.client }}}} {end}; done");
         let keys = format!("ports = ['client']\nrun = '{run}'");
 
-        let (_, log) = test(directory.path(), &keys, "--faults none --time 15s --rate 50");
+        let (code, log) = test(directory.path(), &keys, "--faults none --time 10s --rate 50");
+        let log = Vec::from_iter(log.split_whitespace()).join(" ");
         // An older kernel tells the status only if growler looks before the supervisor reaps the server.
         if !knows_exit_status() && !log.contains(said) {
-            assert!(log.contains("only Linux 6.15 or later can tell"), "{log}");
+            assert!(code == 2 && log.contains("only Linux 6.15 or later can tell"), "{log}");
             continue;
         }
         assert!(log.contains(said), "{log}");

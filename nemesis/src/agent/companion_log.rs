@@ -3,7 +3,7 @@
 //! | what ends | meaning |
 //! |---|---|
 //! | the manager | the node is down, even if others remain |
-//! | another process that `pid` prints | a restart if a new one follows, which the summary counts. Otherwise it is reported as missing |
+//! | another process that `pid` prints | a restart if a new one follows, with the cause of the end. Otherwise it is reported as missing |
 //! | another program in the cgroup | a restart if the same program follows. Otherwise a note names it, and the run may pass: it may have been a job |
 //! | a forked worker, such as a backend of PostgreSQL | nothing |
 //!
@@ -17,6 +17,7 @@ use std::time::{Duration, Instant};
 
 use self::census::Census;
 use super::protocol::{Companion, Process, Status};
+use crate::platform::server_watch::EndCause;
 
 /// A process that ends this soon before its manager exits has gone down with it.
 const EXIT_GRACE: Duration = Duration::from_secs(5);
@@ -29,6 +30,8 @@ const SUCCESSOR_TICKS: u64 = 200;
 pub struct ProcessEnd {
     /// The name of its program.
     pub program: String,
+    /// How it ended. `None` if the agent did not watch it, since it was young or may have been a job.
+    pub cause: Option<EndCause>,
     /// When growler learned of it.
     pub noticed: Instant,
     /// When another process took its place, under the same manager.
@@ -39,7 +42,7 @@ pub struct ProcessEnd {
 
 impl ProcessEnd {
     fn of(program: &str, noticed: Instant) -> Self {
-        Self { program: program.to_owned(), noticed, replaced: None, node_down: None }
+        Self { program: program.to_owned(), cause: None, noticed, replaced: None, node_down: None }
     }
 
     fn is_open(&self) -> bool {
@@ -110,6 +113,11 @@ impl CompanionLog {
             let replaced = survivors.any(|other| succeeds(other, companion)).then_some(now);
             let end = ProcessEnd { replaced, ..ProcessEnd::of(&companion.program, now) };
             self.entries.push(Entry { companion: companion.clone(), end });
+        }
+        for (process, cause) in &status.ended {
+            for entry in self.entries.iter_mut().filter(|entry| entry.companion.process == *process) {
+                entry.end.cause = Some(cause.clone());
+            }
         }
         for companion in &status.companions {
             if !before.iter().any(|known| known.process == companion.process) {

@@ -57,9 +57,12 @@ impl Host {
 
     pub(super) fn status(&self) -> Status {
         let entries = self.journal.entries();
+        let process = self.service.main();
+        let companions = self.service.companions();
         Status {
-            process: self.service.main(),
-            companions: self.service.companions(),
+            process,
+            ended: self.service.follow_companions(&companions),
+            companions,
             members: self.service.members(),
             roots: self.service.roots(),
             boot_id: self.boot_id.clone(),

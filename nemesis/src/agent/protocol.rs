@@ -10,10 +10,10 @@ use serde::{Deserialize, Serialize};
 
 use super::traffic::TrafficReport;
 use crate::cluster::{ClockSetting, NodeName};
-use crate::platform::server_watch::ServerEnd;
+use crate::platform::server_watch::{EndCause, ServerEnd};
 
 /// Both sides must have the same. Raise the protocol's number when a message changes.
-pub(super) const VERSION: &str = concat!(env!("CARGO_PKG_VERSION"), " (protocol 8)");
+pub(super) const VERSION: &str = concat!(env!("CARGO_PKG_VERSION"), " (protocol 9)");
 /// A younger process may be a launcher or a short command.
 pub(super) const SETTLED_AGE: Duration = Duration::from_secs(2);
 
@@ -179,6 +179,8 @@ pub struct Status {
     pub(super) process: Option<Process>,
     /// Those that are alive.
     pub(super) companions: Vec<Companion>,
+    /// How the latest required companions ended.
+    pub(super) ended: Vec<(Process, EndCause)>,
     /// Those of the latest lookup that found the main process.
     pub(super) members: Vec<Member>,
     /// The program and id of each process that `pid` names, without their descendants.

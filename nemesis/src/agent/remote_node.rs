@@ -4,10 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use growler_clock::{Moment, timeout};
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tokio::task::AbortHandle;
-use tokio::time::{sleep, timeout};
+use tokio::time::sleep;
 
 use super::companion_log::ProcessEnd;
 use super::exit_log::{ExitLog, RemoteExit};
@@ -159,7 +160,7 @@ impl RemoteNode {
     /// Gives its manager until `deadline` after `end` to replace the processes that were missing then.
     pub async fn await_processes(&self, end: Instant) {
         while self.shared.exits.lock().companions.awaits_any(end)
-            && end.elapsed() < self.shared.config.spec.deadline
+            && Moment::of(end).elapsed() < self.shared.config.spec.deadline
         {
             sleep(CONFIRMATION_POLL).await;
         }

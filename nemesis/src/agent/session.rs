@@ -78,7 +78,7 @@ impl Session {
 
         // The agent waits for the lock as long as a lease lasts.
         let limit = config.spec.deadline.saturating_add(config.spec.lease);
-        let opened = match timeout(limit, transport.handshake(&config.spec)).await {
+        let opened = match growler_clock::timeout(limit, transport.handshake(&config.spec)).await {
             Ok(Some(opened)) => opened?,
             Ok(None) => return Err(transport.failure(&format!("`{command}` ended without a session")).await),
             Err(_) => {
@@ -198,7 +198,7 @@ impl Session {
                     }
                 }
                 Some(AgentMessage::ServerEnd(end)) => {
-                    self.exits.lock().server_ends.push((Instant::now(), end));
+                    self.exits.lock().server_ends.push((end.noticed(), end));
                 }
                 Some(AgentMessage::Traffic(report)) => self.traffic.lock().push(report),
                 Some(AgentMessage::Ended(reason)) => return reason,

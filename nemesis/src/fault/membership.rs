@@ -11,10 +11,11 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use async_trait::async_trait;
+use growler_clock::{Moment, timeout};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use tokio::sync::OwnedMutexGuard;
-use tokio::time::{Instant, sleep, sleep_until, timeout};
+use tokio::time::sleep;
 
 use super::kind::{
     Effects, Evidence, Fault, FaultKind, Injected, OnData, OnLinks, OnProcesses, no_trial, parse,
@@ -130,7 +131,7 @@ struct MembershipChange {
     /// Known once the change is admitted.
     node: NodeName,
     turn: Option<OwnedMutexGuard<()>>,
-    began: Instant,
+    began: Moment,
     steps: VecDeque<Step>,
     /// The cluster's list, when it showed the change.
     listed: Option<Vec<NodeName>>,
@@ -152,7 +153,7 @@ impl MembershipChange {
             detail: planned.detail.clone(),
             node: NodeName::new(),
             turn: None,
-            began: Instant::now(),
+            began: Moment::now(),
             steps: VecDeque::new(),
             listed: None,
             took: None,
@@ -168,7 +169,7 @@ impl MembershipChange {
             let outcome = tokio::select! {
                 biased;
                 () = stage.roster().abandoned() => return false,
-                () = sleep_until(deadline) => return false,
+                () = growler_clock::sleep(deadline.since(Moment::now())) => return false,
                 outcome = self.take(step, stage, membership) => outcome,
             };
             self.obstacle = outcome.err().map(|e| e.to_string());
@@ -254,7 +255,7 @@ impl Fault for MembershipChange {
         }
         let standing = if self.change == Change::Leave { Standing::Leaving } else { Standing::Joining };
         stage.roster().set(&self.node, standing);
-        (self.began, self.steps) = (Instant::now(), self.change.steps().iter().copied().collect());
+        (self.began, self.steps) = (Moment::now(), self.change.steps().iter().copied().collect());
         Ok(Injected { targets: vec![self.node.clone()], detail: self.detail.clone() })
     }
 

@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 use std::os::unix::process::ExitStatusExt;
 use std::process::ExitStatus;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use nix::sys::signal::Signal;
 use nix::unistd::Pid;
@@ -17,6 +17,9 @@ use super::{ExitWatch, Stat, all_processes, descendants_among};
 const CRASH_SIGNALS: [Signal; 5] =
     [Signal::SIGSEGV, Signal::SIGABRT, Signal::SIGBUS, Signal::SIGILL, Signal::SIGFPE];
 
+/// The signals that ask a program to end. Shells and Java then exit with 128 plus the signal's number.
+const STOP_SIGNALS: [Signal; 4] = [Signal::SIGTERM, Signal::SIGINT, Signal::SIGHUP, Signal::SIGQUIT];
+
 /// The end of a server that its node's main process has outlived.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ServerEnd {
@@ -24,6 +27,17 @@ pub struct ServerEnd {
     pub program: String,
     /// How it ended.
     pub cause: EndCause,
+    /// How long ago it was found to have ended. Some ends are reported only once a successor listens.
+    pub ago: Duration,
+}
+
+impl ServerEnd {
+    /// When the end was noticed, if it has just been reported.
+    #[must_use]
+    pub fn noticed(&self) -> Instant {
+        let now = Instant::now();
+        now.checked_sub(self.ago).unwrap_or(now)
+    }
 }
 
 /// How a server ended.
@@ -31,7 +45,11 @@ pub struct ServerEnd {
 pub enum EndCause {
     /// It died of this signal, such as `SIGSEGV`.
     Crash(String),
-    /// It exited, or died of a signal that does not show an error of its own. Another server has replaced it.
+    /// It exited with this status, which reports a failure.
+    Failure(i32),
+    /// Something sent it this signal, such as `SIGKILL`, which is no request to end.
+    Killed(String),
+    /// It exited with success, or on request.
     Exit,
     /// The kernel does not say.
     Unknown,
@@ -40,36 +58,53 @@ pub enum EndCause {
 impl EndCause {
     fn of(status: Option<ExitStatus>) -> Self {
         let Some(status) = status else { return Self::Unknown };
-        match CRASH_SIGNALS.iter().find(|signal| status.signal() == Some(**signal as i32)) {
-            Some(signal) => Self::Crash(signal.as_str().to_owned()),
-            None => Self::Exit,
+        let is_among =
+            |signals: &[Signal], number: i32| signals.iter().any(|signal| *signal as i32 == number);
+        let name =
+            |number: i32| Signal::try_from(number).map_or(format!("signal {number}"), |one| one.to_string());
+
+        match (status.signal(), status.code().unwrap_or(0)) {
+            (Some(signal), _) if is_among(&CRASH_SIGNALS, signal) => Self::Crash(name(signal)),
+            (Some(signal), _) if !is_among(&STOP_SIGNALS, signal) => Self::Killed(name(signal)),
+            (None, code) if code != 0 && !is_among(&STOP_SIGNALS, code - 128) => Self::Failure(code),
+            _ => Self::Exit,
         }
+    }
+
+    /// Whether the process itself failed. Any other end may be part of a shutdown of its node.
+    fn is_own_failure(&self) -> bool {
+        matches!(self, Self::Crash(_) | Self::Failure(_))
     }
 }
 
+/// A process whose exit status can be learned, although it is not a child.
 #[derive(Debug)]
-struct Server {
+pub(crate) struct Server {
     pid: Pid,
     started: u64,
     program: String,
     exit: Option<ExitWatch>,
+    /// When its end was first noticed.
+    ended: Option<Instant>,
 }
 
 impl Server {
-    fn open(pid: Pid) -> Option<Self> {
+    pub(crate) fn open(pid: Pid) -> Option<Self> {
         let exit = ExitWatch::open(pid);
         let started = Stat::read(pid)?.started;
         let program = std::fs::read_to_string(format!("/proc/{pid}/comm")).ok()?;
-        Some(Self { pid, started, program: program.trim().to_owned(), exit })
+        Some(Self { pid, started, program: program.trim().to_owned(), exit, ended: None })
     }
 
     fn is_alive(&self) -> bool {
         Stat::read(self.pid).is_some_and(|stat| !stat.exited && stat.started == self.started)
     }
 
-    fn end(&self) -> ServerEnd {
-        let status = self.exit.as_ref().and_then(ExitWatch::status);
-        ServerEnd { program: self.program.clone(), cause: EndCause::of(status) }
+    /// How it ended. An unknown cause may become known once its parent has reaped it.
+    pub(crate) fn end(&mut self) -> ServerEnd {
+        let cause = EndCause::of(self.exit.as_ref().and_then(ExitWatch::status));
+        let ago = self.ended.get_or_insert_with(Instant::now).elapsed();
+        ServerEnd { program: self.program.clone(), cause, ago }
     }
 }
 
@@ -80,7 +115,7 @@ enum State {
     /// The main process is the server, and its exit is seen anyway.
     Unsupervised,
     Running(Server),
-    /// The server has ended without a known crash, and nothing has replaced it yet.
+    /// The server has ended without a known failure, and nothing has replaced it yet.
     Ended(Server),
 }
 
@@ -108,11 +143,10 @@ impl ServerWatch {
             State::Searching => (search(main, port), None),
             State::Unsupervised => (State::Unsupervised, None),
             State::Running(server) if server.is_alive() => (State::Running(server), None),
-            State::Running(server) | State::Ended(server) => match (search(main, port), server.end()) {
-                // A crash counts at once. Any other end may be part of a shutdown, unless a successor listens.
-                (State::Searching, ServerEnd { cause: EndCause::Exit | EndCause::Unknown, .. }) => {
-                    (State::Ended(server), None)
-                }
+            State::Running(mut server) | State::Ended(mut server) => match (search(main, port), server.end())
+            {
+                // A failure counts at once, and any other end when a successor listens.
+                (State::Searching, end) if !end.cause.is_own_failure() => (State::Ended(server), None),
                 (next, end) => (next, Some(end)),
             },
         };
@@ -123,14 +157,15 @@ impl ServerWatch {
     /// Returns a crash, or a possible one, that no poll has returned. Call it just before the node is stopped. Afterwards the
     /// crash could not be told from the server's reaction to the stop.
     pub fn take_crash(&mut self) -> Option<ServerEnd> {
-        let (State::Running(server) | State::Ended(server)) = &self.state else { return None };
+        let (State::Running(server) | State::Ended(server)) = &mut self.state else { return None };
         if server.is_alive() {
             return None;
         }
 
         let end = server.end();
         self.state = State::Searching;
-        (end.cause != EndCause::Exit).then_some(end)
+        // Growler may have sent the signal itself, as at a crash point.
+        (end.cause.is_own_failure() || end.cause == EndCause::Unknown).then_some(end)
     }
 }
 
@@ -185,6 +220,7 @@ mod tests {
     fn a_crash_just_before_a_stop_is_returned_once() {
         let cases = [
             (Some(Signal::SIGILL), Some(EndCause::Crash("SIGILL".to_owned()))),
+            (Some(Signal::SIGKILL), None),
             (Some(Signal::SIGTERM), None),
             (None, None),
         ];
@@ -211,15 +247,18 @@ mod tests {
     }
 
     #[test]
-    fn only_a_signal_for_its_own_error_is_a_crash() {
+    fn only_success_or_a_request_to_end_is_an_ordinary_exit() {
         let crash = |name: &str| EndCause::Crash(name.to_owned());
         let core_dumped = 0x80;
         let cases = [
             (Some(Signal::SIGABRT as i32 | core_dumped), crash("SIGABRT")),
             (Some(Signal::SIGSEGV as i32), crash("SIGSEGV")),
-            (Some(Signal::SIGKILL as i32), EndCause::Exit),
+            (Some(Signal::SIGKILL as i32), EndCause::Killed("SIGKILL".to_owned())),
             (Some(Signal::SIGTERM as i32), EndCause::Exit),
-            (Some(6 << 8), EndCause::Exit),
+            (Some(2 << 8), EndCause::Failure(2)),
+            (Some(101 << 8), EndCause::Failure(101)),
+            (Some(134 << 8), EndCause::Failure(134)),
+            (Some(143 << 8), EndCause::Exit),
             (Some(0), EndCause::Exit),
             (None, EndCause::Unknown),
         ];

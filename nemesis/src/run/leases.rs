@@ -6,6 +6,7 @@
 
 use std::time::Instant;
 
+use growler_clock::Moment;
 use serde_json::{Value, json};
 
 use crate::agent::plans::leaseholders;
@@ -65,6 +66,8 @@ impl<'a> Leases<'a> {
     }
 
     fn run_time(&self, moment: Instant) -> u64 {
-        self.stage.now().saturating_sub(moment.elapsed().as_nanos().try_into().unwrap_or(u64::MAX))
+        self.stage
+            .now()
+            .saturating_sub(Moment::of(moment).elapsed().as_nanos().try_into().unwrap_or(u64::MAX))
     }
 }

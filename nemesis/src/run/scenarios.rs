@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
+use growler_clock::Moment;
 use tokio::sync::{mpsc, watch};
 use tokio::task::{Id, JoinSet};
 
@@ -147,7 +148,7 @@ impl Driver {
         let observation = |SiteUse { site, node, time }| Observation::DiskCall {
             site,
             node,
-            at: now.saturating_sub(time.elapsed()),
+            at: now.saturating_sub(Moment::of(time).elapsed()),
         };
         used.into_iter().map(observation).collect()
     }

@@ -169,7 +169,7 @@ impl Assessment {
             Some(failed) => input.errors.named(&failed.error),
             None => input.errors.most_frequent().filter(|_| unexcused.has_missed_by_failures),
         };
-        let lasting = error.filter(|error| input.service().doubt(Some(error)) == Doubt::LastingErrors);
+        let lasting = error.filter(|error| input.service().doubt(Some(error)) != Some(Doubt::Slowness));
         let if_quiet = unexcused.verdict(input, admits);
         match (if_quiet.verdict, lasting) {
             // A busy machine must not spoil a pass, even one in which the miss is allowed or expected.

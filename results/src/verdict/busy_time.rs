@@ -5,7 +5,7 @@
 //! takes counts too. `test.json` stores the busy periods, so `growler check` comes to the same verdict.
 //!
 //! Only timeouts and retryable errors come from slowness: failed connections, 5xx, throttling and conflicts. If requests
-//! keep failing with another error, the verdict is `unknown`, and quotes it.
+//! keep failing with another error, the verdict is `unknown`, and quotes it. A missing table is never excused.
 
 use std::ops::Range;
 

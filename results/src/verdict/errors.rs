@@ -63,6 +63,11 @@ impl RequestError {
         Self { name: name.to_owned(), message: message.to_owned(), is_retryable }
     }
 
+    /// Whether it says that the table, and so its data, is gone.
+    pub(super) fn shows_missing_data(&self) -> bool {
+        ErrorClass::of(&self.name) == ErrorClass::MissingTable
+    }
+
     /// A clause that quotes this error as the most frequent one. It can follow any sentence about availability.
     pub(crate) fn quotation(&self) -> String {
         format!("the most frequent error was {self}")

@@ -61,9 +61,18 @@ impl VerdictInput {
         }
     }
 
+    fn permits(&self, anomaly: &str) -> bool {
+        self.baseline.as_ref().is_some_and(|gate| gate.accepts(anomaly))
+            || self.expectations.permit(anomaly, &admits)
+    }
+
+    /// Why the check `crashes` leaves the verdict undecided. Empty if it does not, or if a crash would pass anyway.
+    pub(super) fn undecided_crashes(&self) -> Vec<String> {
+        if self.permits(NODE_CRASHED) { Vec::new() } else { self.service().unknown_restarts.clone() }
+    }
+
     pub(super) fn recovery(&self) -> RecoveryCheck {
-        let is_known = self.baseline.as_ref().is_some_and(|gate| gate.accepts(NOT_RECOVERED));
-        let is_permitted = is_known || self.expectations.permit(NOT_RECOVERED, &admits);
+        let is_permitted = self.permits(NOT_RECOVERED);
         self.run
             .as_ref()
             .map(|end| self.service().recovery(end, &self.final_read_errors, is_permitted))
@@ -122,7 +131,12 @@ impl VerdictInput {
         add("recovery", recovery.findings, undecided.or(unrecorded).or(no_faults).or(cut_short));
 
         let crashes = run.crashed.iter().map(crash);
-        add("crashes", crashes.collect(), unwatched.map(|note| note.text.as_str()).or(unrecorded));
+        let undecided = (!self.service().unknown_restarts.is_empty()).then_some("it is undecided");
+        add(
+            "crashes",
+            crashes.collect(),
+            undecided.or(unwatched.map(|note| note.text.as_str())).or(unrecorded),
+        );
         reports
     }
 
@@ -139,6 +153,9 @@ impl VerdictInput {
         }
 
         let mut notes: Vec<Note> = of_run.chain(evaluation.notes()).cloned().collect();
+        if self.permits(NODE_CRASHED) {
+            notes.extend(self.service().unknown_restarts.iter().map(Note::remark));
+        }
         let reports = &self.evaluation.reports;
         let mut of_history = reports.iter().filter(|(name, _)| *name != figures::CHECK).peekable();
         let is_idle = of_history.peek().is_some() && of_history.all(|(_, report)| report.unchecked.is_some());

@@ -176,6 +176,11 @@ pub enum NodeEvent {
         reason: String,
     },
     Busy(BusyPeriod),
+    /// The longest time for which one of the run's processes waited for a core, in the measured part of the second wait.
+    CpuWait {
+        waited_ns: u64,
+        measured_ns: u64,
+    },
     FinalReads {
         from: Time,
         until: Time,
@@ -279,6 +284,8 @@ impl Exit {
 pub struct ProcessEnd {
     pub node: String,
     pub program: String,
+    /// `None` if it was not watched, since it was young or may have been a job.
+    pub cause: Option<EndCause>,
     pub noticed: Time,
     /// Until when growler waited for a replacement process.
     pub waited_until: Time,
@@ -288,13 +295,17 @@ pub struct ProcessEnd {
     pub node_down: Option<Time>,
 }
 
-/// How a node's server process ended, while the supervisor that runs it lived on.
+/// How a node's process ended, while the supervisor that runs it lived on.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum EndCause {
     /// It died of this signal, which a program gets for its own errors.
     Crash(String),
-    /// It ended in another way, and was restarted.
+    /// It exited with this status, which reports a failure.
+    Failure(i32),
+    /// Something sent it this signal, which is no request to end, and it was restarted.
+    Killed(String),
+    /// It exited with success or on request, and was restarted.
     Exit,
     /// It was restarted, and the kernel does not say how it ended.
     Unknown,
@@ -317,6 +328,8 @@ pub enum Occasion {
     /// A heal has left no fault active.
     Heal,
     EndOfLoad,
+    /// A busy machine can explain the last round's misses, so it is repeated without load.
+    SecondWait,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]

@@ -1,20 +1,21 @@
 //! Derives a verdict from the events of a run's nodes (`docs/reference/checks.md#crashes-and-outages`). No other module does.
 //!
-//! [`crashes`] has the rules for exits and alarms, and [`outages`] those for probes that were not served. Both depend on who
-//! controls a node, never on how the target was specified. A condition that is not the system's fault becomes an [`Excuse`],
-//! which covers some nodes for a period.
+//! [`crashes`] has the rules for exits and alarms, [`supervised`] those for restarts under a supervisor, and [`outages`] those for
+//! probes that were not served. They depend on who controls a node, never on how the target was specified. A condition that is
+//! not the system's fault becomes an [`Excuse`], which covers some nodes for a period.
 //!
 //! A node that growler runs is `node-crashed` if it exits or logs a line that matches `alarms`, unless a disk fault or a
 //! membership change allows that. Any node is `not-recovered` if it stops serving after a fault that reached it. For a node
 //! that growler runs, that holds even without a fault.
 //!
 //! Where the system may not be to blame, the verdict is `environment` instead: a heal failed, the disk was full, or
-//! somebody else may have stopped the node. A busy machine can excuse an outage too. Nothing excuses wrong data.
+//! somebody else may have stopped the node. A busy machine can excuse an outage too. Nothing excuses wrong or missing data.
 
 mod crash_causes;
 mod crashes;
 pub(crate) mod failovers;
 mod outages;
+mod supervised;
 #[cfg(test)]
 mod tests;
 
@@ -40,6 +41,8 @@ pub struct NodeVerdict {
     pub notes: Vec<Note>,
     /// Whether final reads are worth making after the latest probes.
     pub readability: Readability,
+    /// Whether a busy machine can explain a miss in the latest round of probes, so that a second wait may decide.
+    pub ends_in_doubt: bool,
     /// Whether a failure of the final reads could only be the system's fault.
     pub must_serve_final_reads: bool,
 }
@@ -73,7 +76,7 @@ pub fn judge_nodes(events: &[NodeEvent]) -> NodeVerdict {
     excuses.extend(corrupted_leaders(&log));
     judge_heals(&log, &mut verdict);
     let downtimes = crashes::judge(&log, &mut excuses, &mut verdict);
-    outages::judge(&log, &excuses, &downtimes, &mut verdict);
+    let is_confirmed = outages::judge(&log, &excuses, &downtimes, &mut verdict);
 
     let is_corrupted = log.interventions().any(|one| one.action == Action::Corruption);
     verdict.must_serve_final_reads =
@@ -83,7 +86,8 @@ pub fn judge_nodes(events: &[NodeEvent]) -> NodeVerdict {
         match event {
             NodeEvent::Shortage { reason, .. } => verdict.service.shortage = Some(reason.clone()),
             NodeEvent::FinalReads { from, until } => {
-                verdict.service.has_busy_final_reads = log.busy.dominates(&(from.ns()..until.ns()));
+                let is_busy = log.busy.dominates(&(from.ns()..until.ns()));
+                verdict.service.has_busy_final_reads = is_busy && !is_confirmed;
             }
             NodeEvent::SlowStart { node, reason } => verdict.add_slow_start(node, reason),
             // This explains the undecided exits, so it precedes them.
@@ -152,6 +156,13 @@ impl<'a> Log<'a> {
             _ => None,
         });
         claims.max_by_key(|(at, _)| **at).is_some_and(|(_, partitions)| !partitions.is_empty())
+    }
+
+    /// Whether each of the run's processes got a core for more than half of the second wait, whenever it needed one.
+    fn had_cpu_in_second_wait(&self) -> bool {
+        self.events.iter().any(
+            |event| matches!(event, NodeEvent::CpuWait { waited_ns, measured_ns } if *waited_ns < measured_ns / 2),
+        )
     }
 
     /// When the run ended. `None` while it is still running.

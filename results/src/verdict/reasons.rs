@@ -99,6 +99,9 @@ pub(super) fn reasons(
     if let Some((verdict, why)) = input.recovery().undecided {
         reasons.push(Reason::new(verdict, format!("the check recovery is undecided: {why}")));
     }
+    for why in input.undecided_crashes() {
+        reasons.push(Reason::new(Verdict::Unknown, format!("the check crashes is undecided: {why}")));
+    }
 
     let refuted = has_expected || reasons.iter().any(|reason| reason.verdict == Verdict::Violation);
     // Gaps in coverage matter only if nothing was found, and if the run was not prevented or interrupted.

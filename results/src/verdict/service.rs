@@ -35,6 +35,9 @@ pub struct ServiceVerdict {
     pub(crate) unhealed_ns: Option<u64>,
     /// What the machine ran out of.
     pub(super) shortage: Option<String>,
+    /// The restarts of processes that may have been crashes, and that nothing explains.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(super) unknown_restarts: Vec<String>,
     /// Earlier releases let a busy machine excuse any error, and their runs keep their verdicts.
     #[serde(skip)]
     excuses_any_error: bool,
@@ -65,8 +68,11 @@ pub(crate) enum Doubt {
 }
 
 impl Doubt {
-    pub(super) fn of(are_retryable: bool) -> Self {
-        if are_retryable { Self::Slowness } else { Self::LastingErrors }
+    /// The doubt about a failure on a busy machine, whose most frequent error was `error`. `None` if that shows missing data,
+    /// which load never explains.
+    pub(super) fn of(error: Option<&RequestError>, are_retryable: bool) -> Option<Self> {
+        let doubt = if are_retryable { Self::Slowness } else { Self::LastingErrors };
+        (!error.is_some_and(RequestError::shows_missing_data)).then_some(doubt)
     }
 
     fn verdict(self) -> Verdict {
@@ -125,9 +131,20 @@ impl ServiceVerdict {
     }
 
     /// Classifies a failure on a busy machine by its most frequent `error`: `Slowness` if that is retryable or absent, or if an
-    /// earlier release recorded the run, and otherwise `LastingErrors`.
-    pub(crate) fn doubt(&self, error: Option<&RequestError>) -> Doubt {
-        Doubt::of(self.excuses_any_error || error.is_none_or(|error| error.is_retryable))
+    /// earlier release recorded the run. `None` if the busy machine cannot explain it.
+    pub(crate) fn doubt(&self, error: Option<&RequestError>) -> Option<Doubt> {
+        let error = error.filter(|_| !self.excuses_any_error);
+        Doubt::of(error, error.is_none_or(|error| error.is_retryable))
+    }
+
+    /// Removes the doubt from the misses for which `is_confirmed` holds, and returns whether any had one.
+    pub(super) fn confirm(&mut self, is_confirmed: impl Fn(&Miss) -> bool) -> bool {
+        let mut has_changed = false;
+        for mut miss in std::mem::take(&mut self.misses) {
+            has_changed |= is_confirmed(&miss) && miss.doubt.take().is_some();
+            self.add_miss(miss);
+        }
+        has_changed
     }
 
     /// Runs the check `recovery` on the missed probes and the final reads, whose errors are `errors`. If `not-recovered` is
@@ -136,7 +153,7 @@ impl ServiceVerdict {
         let mut failures: Vec<_> = self.misses.iter().map(|miss| (miss.finding(), miss.doubt)).collect();
         if let Some(ending) = end.final_reads().filter(|ending| ending.is_not_recovered()) {
             let error = errors.most_frequent();
-            let doubt = self.has_busy_final_reads.then(|| self.doubt(error.as_ref()));
+            let doubt = self.doubt(error.as_ref()).filter(|_| self.has_busy_final_reads);
             failures.extend(failed_final_reads(ending, error.as_ref()).map(|finding| (finding, doubt)));
         }
 
@@ -226,6 +243,7 @@ impl Miss {
         let occasion = match self.occasion {
             Occasion::Heal => "the heal",
             Occasion::EndOfLoad => "the end of the load",
+            Occasion::SecondWait => "the start of a second wait",
         };
 
         let sentence = format!("{who} {outcome} after {occasion} at {}", seconds(healed_ns));

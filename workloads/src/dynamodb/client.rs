@@ -401,7 +401,7 @@ impl Client {
         let route = &self.shared.routes[node];
         let streams = node.checked_sub(self.nodes.len()).map(|index| &self.streams[index]);
         let call = streams.unwrap_or_else(|| &self.nodes[node]).exchange(&route.path, headers, body);
-        let result = tokio::time::timeout(self.shared.timeout, call).await;
+        let result = growler_clock::timeout(self.shared.timeout, call).await;
         match result.unwrap_or(Err((Seen::Timeout, String::new()))) {
             Ok(response) => Ok(self.shared.credentials.signer().conceal(response)),
             Err((seen, why)) if streams.is_some() => {

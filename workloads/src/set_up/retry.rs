@@ -8,8 +8,8 @@ use std::time::Duration;
 
 use growler_checker::internal::ErrorClass;
 use growler_checker::internal::features::TRIES;
+use growler_clock::Moment;
 use parking_lot::Mutex;
-use tokio::time::Instant;
 
 use crate::dynamodb::outcome::Seen;
 use crate::dynamodb::{Client, Failure, Request};
@@ -37,15 +37,15 @@ pub(crate) const PAUSE_AFTER_REJECTION: Duration = Duration::from_millis(250);
 pub(crate) struct Retrier<'a> {
     client: &'a Client,
     workload: &'static str,
-    began: Instant,
+    began: Moment,
     /// Since when obstacles count.
-    renewed: Mutex<Instant>,
+    renewed: Mutex<Moment>,
     rejections: RejectionCount,
 }
 
 impl<'a> Retrier<'a> {
     pub(crate) fn new(client: &'a Client, workload: &'static str) -> Self {
-        let began = Instant::now();
+        let began = Moment::now();
         Self { client, workload, began, renewed: Mutex::new(began), rejections: RejectionCount::default() }
     }
 
@@ -61,7 +61,7 @@ impl<'a> Retrier<'a> {
 
     /// The system has shown that it is at work, so the next obstacle gets its full time and all its tries.
     pub(crate) fn renew(&self) {
-        *self.renewed.lock() = Instant::now();
+        *self.renewed.lock() = Moment::now();
         self.rejections.restart();
     }
 

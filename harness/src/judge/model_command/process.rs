@@ -8,8 +8,9 @@ use std::os::fd::AsFd;
 use std::process::{Child, ChildStderr, ChildStdin, ChildStdout};
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, channel};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
+use growler_clock::Moment;
 use nix::errno::Errno;
 use nix::fcntl::{FcntlArg, OFlag, fcntl};
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
@@ -92,7 +93,7 @@ impl Process {
     /// Waits up to `within` for a line of output, and returns it with its newline. The error is a clause on what the program did,
     /// such as `closed its stdout`, for [`Self::fail`].
     pub(super) fn receive(&mut self, within: Duration) -> Result<Vec<u8>, String> {
-        let deadline = Instant::now() + within;
+        let deadline = Moment::now() + within;
         let mut line = Vec::new();
         while !line.ends_with(b"\n") {
             if line.len() > LONGEST_LINE {
@@ -112,7 +113,7 @@ impl Process {
     /// Writes the queued input until stdout is readable or closed. Returns false at the deadline.
     ///
     /// It waits for both pipes at once, because a program whose stdout is full stops reading its stdin.
-    fn await_output(&mut self, deadline: Instant) -> bool {
+    fn await_output(&mut self, deadline: Moment) -> bool {
         loop {
             self.write_unsent();
 
@@ -121,10 +122,11 @@ impl Process {
                 PollFd::new(self.stdin.as_fd(), PollFlags::POLLOUT),
             ];
             let watched = if self.unsent.is_empty() { 1 } else { 2 };
-            let left = deadline.saturating_duration_since(Instant::now());
+            let left = deadline.since(Moment::now());
             match poll(&mut pipes[..watched], PollTimeout::try_from(left).unwrap_or(PollTimeout::MAX)) {
                 Ok(1..) if pipes[0].any() != Some(false) => return true,
                 Ok(1..) | Err(Errno::EINTR) => {}
+                Ok(0) if Moment::now() < deadline => {}
                 _ => return false,
             }
         }
@@ -144,7 +146,7 @@ impl Process {
 
     /// Describes why the program's output ended: it exited, or only closed its stdout.
     fn ending(&mut self) -> String {
-        let began = Instant::now();
+        let began = Moment::now();
         while began.elapsed() < GRACE {
             if let Ok(Some(status)) = self.child.try_wait() {
                 return format!("exited ({status})");

@@ -36,6 +36,7 @@ use async_trait::async_trait;
 use futures_util::future::{join_all, try_join_all};
 use growler_checker::finding::{Note, NoteKind};
 use growler_checker::verdict::Check;
+use growler_clock::Moment;
 use growler_nemesis::cluster::Cluster;
 use growler_results::internal::nodes::{RequestError, Round};
 use growler_workloads::dynamodb::Endpoint;
@@ -46,7 +47,6 @@ use growler_workloads::tables::Tables;
 use growler_workloads::workload::{BACK_OFF, Executor, Generator, Service};
 use parking_lot::Mutex;
 use reqwest::Url;
-use tokio::time::Instant;
 
 use self::binding::CustomWorkload;
 use self::client::{Client, ClientError, Launcher, Trouble};
@@ -157,7 +157,7 @@ impl External {
         within: Duration,
         call: impl Fn() -> Call,
     ) -> Result<(), SetUpFailure> {
-        let (launcher, began) = (&self.pool.launcher, Instant::now());
+        let (launcher, began) = (&self.pool.launcher, Moment::now());
         let (mut attempts, mut breaches) = (0, 0);
         loop {
             let (node, call) = (nodes[attempts % nodes.len()], call());

@@ -4,10 +4,11 @@
 //! the cluster file's key that declares what only the leader serves.
 
 use std::convert::Infallible;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use futures_util::future::join_all;
 use growler_checker::internal::ErrorClass;
+use growler_clock::Moment;
 use growler_nemesis::Roster;
 use growler_results::internal::masked_output;
 use growler_results::internal::nodes::RequestError;
@@ -59,7 +60,7 @@ impl Survey<'_> {
     /// returns advice to declare `leader-only`. Returns `None` as soon as that is not so. The wait is needed because the other
     /// nodes may still be starting.
     pub(crate) async fn advice(&self, patience: Duration) -> Option<String> {
-        let began = Instant::now();
+        let began = Moment::now();
         loop {
             let writes = join_all(self.members.iter().map(|node| write(self.driver, *node))).await;
             let split = Split::of(&writes)?;

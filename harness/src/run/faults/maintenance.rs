@@ -10,7 +10,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use growler_checker::finding::{Note, NoteKind};
 use growler_nemesis::Roster;
 use growler_nemesis::cluster::{Cluster, NodeName, ProcessState};
-use growler_results::internal::nodes::{NodeEvent, Period};
+use growler_results::internal::nodes::{NodeEvent, Period, Time};
 use rand::rngs::ChaCha8Rng;
 use rand::seq::IndexedRandom;
 use rand::{RngExt, SeedableRng};
@@ -54,6 +54,36 @@ struct Routine {
     rng: ChaCha8Rng,
 }
 
+/// One run of a command. It is logged when it is dropped, because even a cancelled command may have restarted a process.
+struct Attempt<'a> {
+    routine: &'a Routine,
+    node: &'a str,
+    from: Time,
+    error: Option<String>,
+}
+
+impl<'a> Attempt<'a> {
+    fn begin(routine: &'a Routine, node: &'a str) -> Self {
+        routine.control.running.fetch_add(1, Ordering::Relaxed);
+        Self { routine, node, from: routine.clock.now(), error: Some(unfinished(&routine.name)) }
+    }
+}
+
+impl Drop for Attempt<'_> {
+    fn drop(&mut self) {
+        let Routine { name, control, log, clock, .. } = self.routine;
+        control.running.fetch_sub(1, Ordering::Relaxed);
+
+        let period = Period { from: self.from, until: Some(clock.now()) };
+        let node = self.node.to_owned();
+        log.append(NodeEvent::Maintenance { name: name.clone(), node, period, error: self.error.take() });
+    }
+}
+
+fn unfinished(name: &str) -> String {
+    format!("{name}: it did not finish")
+}
+
 impl Run {
     /// Starts a task for each maintenance command, which runs it repeatedly on a random running member. Dropping the tasks ends
     /// the commands. There are none without a cluster file.
@@ -89,13 +119,8 @@ impl Routine {
     async fn repeat(mut self) {
         loop {
             if let Some(node) = self.running_members().choose(&mut self.rng).cloned() {
-                let from = self.clock.now();
-                self.control.running.fetch_add(1, Ordering::Relaxed);
-                let error = self.maintainer.run(&self.name, &self.command.run, &node).await.err();
-                self.control.running.fetch_sub(1, Ordering::Relaxed);
-
-                let period = Period { from, until: Some(self.clock.now()) };
-                self.log.append(NodeEvent::Maintenance { name: self.name.clone(), node, period, error });
+                let mut attempt = Attempt::begin(&self, &node);
+                attempt.error = self.maintainer.run(&self.name, &self.command.run, &node).await.err();
             }
             let pause = self.command.pause().mul_f64(self.rng.random_range(0.5..1.5));
             let _ = tokio::time::timeout(pause, self.control.due.notified()).await;
@@ -132,7 +157,7 @@ pub(super) fn notes(spec: &TestSpec, log: &[NodeEvent]) -> Vec<Note> {
     let mut notes = Vec::new();
     for (name, _) in successes(spec, log).iter().filter(|(_, count)| **count == 0) {
         let error = errors(name, log).flatten().next().cloned();
-        let why = error.unwrap_or_else(|| format!("{name}: it did not finish"));
+        let why = error.unwrap_or_else(|| unfinished(name));
         if why.len() <= ERROR_SHOWN_MAX {
             notes.push(Note::remark(format!("a maintenance command never succeeded: {why}")));
         } else {

@@ -8,7 +8,8 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use growler_checker::finding::{Note, NoteKind};
-use tokio::time::{Instant, sleep};
+use growler_clock::Moment;
+use tokio::time::sleep;
 
 use super::Load;
 
@@ -71,12 +72,12 @@ impl FinalLimit {
 /// A value, and when it last changed.
 struct Change<T> {
     value: T,
-    at: Instant,
+    at: Moment,
 }
 
 impl<T: PartialEq> Change<T> {
     fn new(value: T) -> Self {
-        Self { value, at: Instant::now() }
+        Self { value, at: Moment::now() }
     }
 
     fn update(&mut self, value: T) {

@@ -20,6 +20,7 @@ use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 use super::process_ids::Processes;
 use super::routing::service_of;
 use super::{Load, Source};
+use crate::run::recording::stops::ClockJumps;
 use crate::target::Route;
 
 /// The step between the `client` numbers of one client's sessions: the least power of ten above `clients`, the number of
@@ -35,6 +36,11 @@ impl Load {
         let mut stale_finals = StaleFinals::default();
         before.iter().for_each(|event| stale_finals.update(event));
         self.source.lock().stale_finals = Some(stale_finals);
+    }
+
+    /// Makes the load record each period in which growler did not run as a jump of the servers' clocks.
+    pub(crate) fn record_clock_jumps(&self) {
+        self.source.lock().clock_jumps = Some(ClockJumps::default());
     }
 
     /// Returns a channel of the operations that succeed from now on. Only the first caller's channel receives any.
@@ -59,10 +65,14 @@ impl Load {
         });
     }
 
-    /// Records an event, and returns it with its index and time. First records the scheduled invocations that are due, such as
-    /// that of an expiry.
+    /// Records an event, and returns it with its index and time. First records any jumps of the clocks, and the scheduled
+    /// invocations that are due, such as that of an expiry.
     pub(super) fn record(&self, source: &mut Source, event: Event) -> Event {
-        while let Some(event) = source.scheduled.take(|| self.clock.elapsed()) {
+        for jump in source.clock_jumps.as_mut().map(|jumps| jumps.take(self.clock)).unwrap_or_default() {
+            let recorded = self.recorder.record(jump);
+            self.feed.iter().for_each(|feed| feed.send(recorded.clone()));
+        }
+        while let Some(event) = source.scheduled.take(|| self.clock.age()) {
             let scheduled = self.append(source, event);
             self.release(scheduled.index, |_| ());
         }

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use growler_checker::history::Event;
 
-/// Invocations that are not due yet, by the time at which they are.
+/// Invocations that are not due yet, by the real time at which they are: the service goes on while growler is stopped.
 #[derive(Debug, Default)]
 pub(crate) struct ScheduledEvents {
     waiting: BTreeMap<(Duration, u64), Event>,

@@ -3,12 +3,13 @@
 //! A *probe* is a request outside the history, which is repeated until it is served or its deadline passes. A *round* is a set of
 //! probes that begin together, as after a heal.
 
-use growler_results::internal::nodes::{NodeEvent, Readability, Time, judge_nodes};
+use growler_results::internal::nodes::{NodeEvent, Occasion, Readability, Time, judge_nodes};
 use growler_workloads::internal::{TableKind, table_kind};
 use growler_workloads::workload::Mode;
 
 use super::Scene;
 use crate::run::Run;
+use crate::run::recovery::Probes;
 
 impl Run {
     /// Probes all nodes and logs that round, unless one has missed a deadline at or after `load_end`. Returns whether the final
@@ -19,6 +20,7 @@ impl Run {
         if !has_just_missed {
             self.node_log.append(NodeEvent::Probes(self.probe_all(probes).await));
         }
+        self.wait_again_if_busy(probes, load_end).await;
 
         // If a service that the nodes need has failed, writes may not have reached every replica.
         if let Some(cluster) = scene.system.own_cluster() {
@@ -34,6 +36,22 @@ impl Run {
             self.node_log.append(NodeEvent::FinalReadsSkipped);
         }
         can_read && self.can_end_without(probes)
+    }
+
+    /// If a busy machine can explain the probes that were missed since `load_end`, repeats them now that the load has stopped,
+    /// and logs whether the nodes get CPU meanwhile.
+    async fn wait_again_if_busy(&self, probes: &Probes, load_end: Time) {
+        let has_missed = self.node_log.missed_rounds().iter().any(|round| round.deadline >= load_end);
+        let Some(cpu) = probes.cpu.as_ref().filter(|_| has_missed) else { return };
+        let busy = cpu.busy_periods().await;
+        if !self.node_log.read(|log| judge_nodes(&[log, &busy].concat())).ends_in_doubt {
+            return;
+        }
+
+        self.progress.say("the machine is busy, and not every node serves: waiting again, without load");
+        let round = probes.measure(Occasion::SecondWait, self.clock.now(), self.interrupt.wait());
+        let (round, waits) = cpu.waits_during(round).await;
+        self.node_log.extend([NodeEvent::Probes(round), waits]);
     }
 
     /// Whether the final reads are strongly consistent, and read nothing that lags, such as a stream or an index. They are then

@@ -151,6 +151,9 @@ impl Run {
         if ReadMode::of(&self.spec.promise) == ReadMode::Strong && self.spec.custom_model().is_none() {
             load.repeat_stale_finals(&scene.before);
         }
+        if self.spec.workload.model == "leased-mutex" {
+            load.record_clock_jumps();
+        }
         let feed = control.feed();
         if let Some(feed) = &feed {
             scene.before.iter().for_each(|event| feed.send(event.clone()));

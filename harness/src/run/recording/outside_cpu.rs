@@ -6,16 +6,21 @@ mod cpu_times;
 mod processes;
 mod quota;
 mod servers;
+mod waits;
 
 use std::path::Path;
+use std::sync::Arc;
 use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
+use growler_results::internal::nodes::NodeEvent;
 use growler_results::test_file::{BusyPeriod, OutsideCpu};
+use parking_lot::Mutex;
 
 use self::cpu_times::CpuTimes;
 use self::servers::{Location, Search};
+use self::waits::Waits;
 use crate::clock::{RunClock, nanoseconds};
 use crate::target::System;
 
@@ -29,7 +34,19 @@ const PERIODS_PER_DOUBLING: usize = 500;
 pub(crate) struct CpuSampler {
     stop: Sender<()>,
     /// A thread, since a busy runtime would make the samples late.
-    thread: JoinHandle<OutsideCpu>,
+    thread: JoinHandle<()>,
+    gauge: CpuGauge,
+}
+
+/// The sampler's measurements so far. Clones share them.
+#[derive(Clone, Default)]
+pub(crate) struct CpuGauge(Arc<Mutex<Measurements>>);
+
+#[derive(Default)]
+struct Measurements {
+    outside: OutsideCpu,
+    /// `None` unless the waits are being measured, which is costly.
+    waits: Option<Waits>,
 }
 
 impl CpuSampler {
@@ -37,24 +54,48 @@ impl CpuSampler {
     pub(crate) fn start(system: &System, clock: RunClock) -> Option<Self> {
         let location = Location::of(system)?;
         let (stop, stopped) = channel();
+        let gauge = CpuGauge::default();
+        let shared = gauge.clone();
+
         let sampler = thread::Builder::new().name("cpu-sampler".to_owned());
-        Some(Self { stop, thread: sampler.spawn(move || sample(&location, clock, &stopped)).ok()? })
+        let thread = sampler.spawn(move || sample(&location, clock, &stopped, &shared)).ok()?;
+        Some(Self { stop, thread, gauge })
+    }
+
+    pub(crate) fn gauge(&self) -> CpuGauge {
+        self.gauge.clone()
     }
 
     /// Stops sampling, and returns the measurements. `None` if nothing could be measured.
     pub(crate) fn stop(self) -> Option<OutsideCpu> {
         drop(self.stop);
         // The panic hook reports a panic.
-        self.thread.join().ok().filter(|measured| measured.measured_ns > 0)
+        self.thread.join().ok()?;
+        Some(self.gauge.0.lock().outside.clone()).filter(|measured| measured.measured_ns > 0)
     }
 }
 
-fn sample(location: &Location, clock: RunClock, stopped: &Receiver<()>) -> OutsideCpu {
+impl CpuGauge {
+    /// The busy periods until now, as events. It first waits for the sample that covers the present.
+    pub(crate) async fn busy_periods(&self) -> Vec<NodeEvent> {
+        growler_clock::sleep(INTERVAL).await;
+        self.0.lock().outside.busy.iter().copied().map(NodeEvent::Busy).collect()
+    }
+
+    /// Awaits `work`, and returns its output with an event that says how long the run's processes waited for a core meanwhile.
+    pub(crate) async fn waits_during<T>(&self, work: impl Future<Output = T>) -> (T, NodeEvent) {
+        self.0.lock().waits = Some(Waits::default());
+        let output = work.await;
+        let (waited_ns, measured_ns) = self.0.lock().waits.take().unwrap_or_default().longest();
+        (output, NodeEvent::CpuWait { waited_ns, measured_ns })
+    }
+}
+
+fn sample(location: &Location, clock: RunClock, stopped: &Receiver<()>, gauge: &CpuGauge) {
     let root = Path::new("/");
     let read = || Some((CpuTimes::read(root)?, clock.now_ns()));
-    let mut measured = OutsideCpu::default();
     let mut search = Search::default();
-    let Some((mut before, mut from_ns)) = read() else { return measured };
+    let Some((mut before, mut from_ns)) = read() else { return };
     let mut is_last = false;
     while !is_last {
         is_last = stopped.recv_timeout(INTERVAL) != Err(RecvTimeoutError::Timeout);
@@ -63,13 +104,18 @@ fn sample(location: &Location, clock: RunClock, stopped: &Receiver<()>) -> Outsi
         };
         // Searching for the servers' processes costs CPU, so do it only if the known ones leave much of the load unexplained.
         if now.competition_since(&before, search.known()).is_none() {
-            record(&mut measured, [from_ns, to_ns], None);
+            record(&mut gauge.0.lock().outside, [from_ns, to_ns], None);
         } else if let Some(servers) = search.servers(location, root, &now.processes, clock.elapsed()) {
-            record(&mut measured, [from_ns, to_ns], now.competition_since(&before, servers));
+            record(&mut gauge.0.lock().outside, [from_ns, to_ns], now.competition_since(&before, servers));
+        }
+
+        // Growler counts too, since it sends the probes, and the nodes' links may lead through it.
+        if let Some(waits) = &mut gauge.0.lock().waits {
+            let ours = now.processes.tree(search.known().iter().copied().chain([now.processes.own_id]));
+            waits.sample(&root.join("proc"), &ours, clock.now_ns(), now.stolen_since(&before));
         }
         (before, from_ns) = (now, to_ns);
     }
-    measured
 }
 
 /// Adds a sampled interval to `measured`. If the machine was busy, `taken` is the fraction of the CPU that other processes took,

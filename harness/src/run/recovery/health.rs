@@ -16,10 +16,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
+use growler_clock::timeout;
 use growler_results::internal::masked_output;
 use growler_results::internal::nodes::{ProbeRequest, RequestError};
 use growler_workloads::workload::Service;
-use tokio::time::{sleep, timeout};
+use tokio::time::sleep;
 
 use crate::run::driver::Driver;
 use crate::run::driver::leadership::is_rejection;

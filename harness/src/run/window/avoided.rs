@@ -8,8 +8,9 @@
 //! endpoint may hold the only copy of a write.
 
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
+use growler_clock::Moment;
 use growler_results::internal::nodes::{Occasion, Round};
 use growler_workloads::workload::Mode;
 use tokio::task::JoinSet;
@@ -54,11 +55,11 @@ impl Run {
         let health = self.window.as_ref().map(|(_, tenancy)| Arc::clone(&tenancy.health));
         async move {
             let Some(health) = health else { return std::future::pending().await };
-            let mut held: Option<Instant> = None;
+            let mut held: Option<Moment> = None;
             while held.is_none_or(|since| since.elapsed() < HOLD_MAX) {
                 tokio::time::sleep(Duration::from_millis(50)).await;
                 if health.are_reads_silent() != held.is_some() {
-                    held = held.is_none().then(Instant::now);
+                    held = held.is_none().then(Moment::now);
                     control.tell_workers(if held.is_some() { load::Mode::Hold } else { load::Mode::Go });
                 }
             }

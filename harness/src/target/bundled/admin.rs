@@ -71,7 +71,7 @@ impl AdminClient {
 
     async fn map_of(&self, node: &str) -> Result<ClusterView, String> {
         let response =
-            tokio::time::timeout(MAP_TIMEOUT, call(&self.world, &self.secret, node, &AdminRequest::Map));
+            growler_clock::timeout(MAP_TIMEOUT, call(&self.world, &self.secret, node, &AdminRequest::Map));
         response.await.unwrap_or_else(|_| Err(format!("{node} did not respond within {MAP_TIMEOUT:?}")))
     }
 }

@@ -198,7 +198,7 @@ impl LocalCluster {
             }
             Some(())
         };
-        tokio::time::timeout(Duration::from_secs(10), split).await.is_ok_and(|done| done.is_some())
+        growler_clock::timeout(Duration::from_secs(10), split).await.is_ok_and(|done| done.is_some())
     }
 
     /// Kills a node and erases its data, as a step of a membership change.

@@ -11,11 +11,12 @@ use std::time::Duration;
 use async_trait::async_trait;
 use futures_util::future::join_all;
 use growler_checker::internal::IndexSort;
+use growler_clock::timeout;
 use growler_nemesis::cluster::{ClusterError, NodeName, ProcessState, Processes, Shutdown};
 use growler_nemesis::{Exit, LocalProcesses, NodeCommand, ProxyNetwork};
 use parking_lot::Mutex;
 use tokio::sync::Mutex as AsyncMutex;
-use tokio::time::{sleep, timeout};
+use tokio::time::sleep;
 
 use super::node_error::FatalError;
 use crate::target::shortage::StartShortage;

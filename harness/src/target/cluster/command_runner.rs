@@ -22,6 +22,7 @@ use std::io::{Read, Seek, SeekFrom};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use growler_clock::Moment;
 use growler_nemesis::cluster::{NodeName, ProcessState};
 use parking_lot::{MappedMutexGuard, Mutex, MutexGuard};
 use tokio::sync::OwnedMutexGuard;
@@ -303,9 +304,9 @@ impl CommandRunner {
     }
 
     pub(super) async fn until_ready(&self, variables: &Variables, ready: &Condition) -> Result<(), String> {
-        let deadline = Instant::now() + self.file.deadline;
+        let deadline = Moment::now() + self.file.deadline;
         while let Err(Failure { reason, shortage, .. }) = self.holds("ready", variables, ready).await {
-            if Instant::now() >= deadline {
+            if Moment::now() >= deadline {
                 self.shortage.note(shortage, &reason);
                 return Err(reason);
             }
@@ -426,7 +427,7 @@ impl CommandRunner {
     /// Polls until the node is in the state `wanted`, and fails after the cluster file's `deadline`. `command` is the command
     /// that should have brought it there; it is only quoted in the error.
     async fn verify(&self, node: &str, command: &str, wanted: ProcessState) -> Result<(), String> {
-        let began = Instant::now();
+        let began = Moment::now();
         let deadline = self.file.deadline;
         loop {
             let seen = self.observe(node).await;

@@ -99,6 +99,7 @@ impl OwnCluster {
             events.push(NodeEvent::ProcessEnd(ProcessEnd {
                 node,
                 program: ended.program,
+                cause: ended.cause.map(end_cause),
                 waited_until: clock.now(),
                 noticed: clock.time_of(ended.noticed),
                 replaced: ended.replaced.map(|time| clock.time_of(time)),
@@ -159,12 +160,17 @@ async fn unless_abandoned<T>(
 }
 
 fn server_end(node: NodeName, at: Time, end: nemesis::ServerEnd) -> NodeEvent {
-    let cause = match end.cause {
+    NodeEvent::ServerEnd { node, at, program: end.program, cause: end_cause(end.cause) }
+}
+
+fn end_cause(cause: nemesis::EndCause) -> EndCause {
+    match cause {
         nemesis::EndCause::Crash(signal) => EndCause::Crash(signal),
+        nemesis::EndCause::Failure(status) => EndCause::Failure(status),
+        nemesis::EndCause::Killed(signal) => EndCause::Killed(signal),
         nemesis::EndCause::Exit => EndCause::Exit,
         nemesis::EndCause::Unknown => EndCause::Unknown,
-    };
-    NodeEvent::ServerEnd { node, at, program: end.program, cause }
+    }
 }
 
 fn remote_exit(node: NodeName, exit: &RemoteExit, clock: RunClock) -> NodeEvent {

@@ -13,6 +13,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use futures_util::future::join_all;
+use growler_clock::Moment;
 use parking_lot::Mutex;
 use tokio::time::{Instant, sleep};
 
@@ -73,7 +74,7 @@ impl HealTracker {
 /// Retries the heal of one fault until it succeeds, or until `patience` is over and `ATTEMPTS_MIN` attempts have failed. The
 /// error is that of the last attempt.
 async fn one(source: &dyn Heal, name: &str, patience: Duration) -> Result<(), String> {
-    let began = Instant::now();
+    let began = Moment::now();
     let mut backoff = FIRST_BACKOFF;
     let mut attempts = 0;
 

@@ -17,9 +17,10 @@
 //! node works. Without either, the summary says that its health was not checked.
 
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use futures_util::future::join_all;
+use growler_clock::{Moment, timeout};
 use growler_nemesis::cluster::{ProcessState, Processes};
 use growler_results::visible::without_secrets;
 use growler_workloads::dynamodb::Endpoint;
@@ -126,10 +127,8 @@ impl HealthProbes {
         let is_http = matches!(condition, Condition::Http(_));
         let limit = if is_http { file.deadline } else { Duration::MAX };
 
-        let began = Instant::now();
-        let Ok(outcome) =
-            tokio::time::timeout(limit, runner.holds(key, &node_variables[node], condition)).await
-        else {
+        let began = Moment::now();
+        let Ok(outcome) = timeout(limit, runner.holds(key, &node_variables[node], condition)).await else {
             return Err(Unhealthy::Silent(format!("{key}: no response")));
         };
         let Err(failure) = outcome else { return Ok(()) };
@@ -147,7 +146,7 @@ impl HealthProbes {
     }
 
     pub(super) async fn await_health(&self, node: &str) -> NodeHealth {
-        let deadline = Instant::now() + self.0.file.deadline;
+        let deadline = Moment::now() + self.0.file.deadline;
         let (works, reason) = loop {
             match self.probe(node).await {
                 Ok(()) if self.has_ready(node) => break (Some(true), "healthy".to_owned()),
@@ -161,7 +160,7 @@ impl HealthProbes {
                             .to_owned(),
                     );
                 }
-                Err(_) if Instant::now() < deadline => tokio::time::sleep(Self::INTERVAL).await,
+                Err(_) if Moment::now() < deadline => tokio::time::sleep(Self::INTERVAL).await,
                 Err(Unhealthy::Failed(why) | Unhealthy::Silent(why) | Unhealthy::Unknown(why)) => {
                     break (Some(false), why);
                 }
@@ -254,7 +253,7 @@ impl OwnCluster {
             return Ok(());
         }
 
-        let accepted = await_connection(&self.endpoints[0].url, Instant::now() + file.deadline).await;
+        let accepted = await_connection(&self.endpoints[0].url, Moment::now() + file.deadline).await;
         accepted.map_err(|e| {
             let why = file.vars.secrets().redact_output(&format!("{e:#}"));
             anyhow::anyhow!("the cluster's endpoint accepted no connection within {:?}: {why}", file.deadline)

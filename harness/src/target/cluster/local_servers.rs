@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 
 use growler_nemesis::LocalProcesses;
 use growler_nemesis::cluster::{NodeName, Processes};
-use growler_nemesis::internal::{ServerEnd, ServerWatch, find_server, undisturbed_pid};
+use growler_nemesis::internal::{EndCause, ServerEnd, ServerWatch, find_server, undisturbed_pid};
 use parking_lot::Mutex;
 use tokio_util::task::AbortOnDropHandle;
 
@@ -48,6 +48,7 @@ impl OwnPort {
 struct Observed {
     watch: ServerWatch,
     ends: Vec<(Instant, ServerEnd)>,
+    first_ready: Option<Instant>,
 }
 
 impl Observed {
@@ -57,7 +58,12 @@ impl Observed {
     }
 
     fn note(&mut self, end: Option<ServerEnd>) {
-        self.ends.extend(end.map(|end| (Instant::now(), end)));
+        let Some(end) = end else { return };
+        // Until the node is first ready, its supervisor may retry a server that gives up, as for a lack of peers.
+        let is_starting = self.first_ready.is_none_or(|ready| end.noticed() < ready + ServerWatch::INTERVAL);
+        if !is_starting || matches!(end.cause, EndCause::Crash(_)) {
+            self.ends.push((end.noticed(), end));
+        }
     }
 }
 
@@ -102,6 +108,12 @@ impl LocalServers {
             all.extend(ends.into_iter().map(|(time, end)| (node.clone(), time, end)));
         }
         all
+    }
+
+    pub(super) fn note_ready(&self, node: &str) {
+        if let Some(observed) = self.observed.get(node) {
+            observed.lock().first_ready.get_or_insert_with(Instant::now);
+        }
     }
 
     /// Records a crash of the node's server since the last poll. Call it before stopping the node, which would hide that crash.

@@ -46,6 +46,7 @@ impl Nodes {
 
     /// Ends the node's join or replacement, if there is one, so that its next exit counts as a crash.
     fn note_ready(&self, node: &str) {
+        self.servers.note_ready(node);
         for action in [Action::Join, Action::Replace] {
             self.runner.interventions.end(Some(node), &action);
         }

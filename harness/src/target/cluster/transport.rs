@@ -13,11 +13,11 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use async_trait::async_trait;
+use growler_clock::timeout;
 use growler_nemesis::internal::Mark;
 use growler_nemesis::network::switch::SwitchNetwork;
 use nix::errno::Errno;
 use tokio::net::TcpStream;
-use tokio::time::timeout;
 
 use super::port_probe::{Reply, probe};
 use crate::platform::supervisor::{DaemonStarter, shell};

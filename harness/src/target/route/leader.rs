@@ -14,9 +14,10 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use futures_util::future::{join_all, select_all};
+use growler_clock::timeout;
 use growler_workloads::dynamodb::Client;
 use parking_lot::Mutex;
-use tokio::time::{sleep, timeout};
+use tokio::time::sleep;
 
 use crate::spec::LeaderOnly;
 

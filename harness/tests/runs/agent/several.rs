@@ -4,7 +4,7 @@ use std::fs;
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
-use growler_nemesis::internal::{Cgroup, Effect, RemoteNode};
+use growler_nemesis::internal::{Cgroup, Effect, EndCause, RemoteNode};
 use nix::sys::signal::{Signal, kill};
 
 use super::{Host, read_pid};
@@ -58,6 +58,27 @@ async fn faults_reach_a_restarted_server_whose_end_is_no_exit() {
 
     let ends = node.take_process_ends(Instant::now());
     assert!(matches!(&ends[..], [end] if end.replaced.is_some()), "{ends:?}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "long"]
+async fn the_exit_status_of_another_process_is_reported() {
+    let host = Host::new();
+    // The manager never reaps the first server, so that every kernel tells its status.
+    let manager = "(until test -e fail; do sleep 0.1; done; exit 101) & echo $! >server; exec sleep 600";
+    fs::write(host.path("manager.sh"), manager).unwrap();
+    let mut config = host.config(PATIENCE);
+    config.spec.pid = "cat pid server 2>/dev/null".to_owned();
+    config.spec.start = "sh manager.sh & echo $! >pid".to_owned();
+    let node = RemoteNode::connect(config).await.unwrap();
+    node.start().await.unwrap();
+    eventually("the server runs", || host.state_of("server").is_some());
+    node.list_settled_processes().await;
+
+    fs::write(host.path("fail"), "").unwrap();
+    let has_failed = || node.take_process_ends(Instant::now()).pop().and_then(|end| end.cause);
+    eventually("the status is known", || has_failed() == Some(EndCause::Failure(101)));
+    node.remove().await.unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -1,4 +1,7 @@
-"""The tutorial's storage behind one port, without replication. Its first process ends by a signal after 100 requests."""
+"""The tutorial's storage behind one port, without replication. Its first process ends after 100 requests.
+
+The second argument is the signal that ends it, or else its negated exit status. With 0, it does not end.
+"""
 import json
 import os
 import sys
@@ -19,6 +22,8 @@ class Handler(BaseHTTPRequestHandler):
     def do_POST(self):
         Handler.served += 1
         if signal and is_first and Handler.served == 100:
+            if signal < 0:
+                os._exit(-signal)
             os.kill(os.getpid(), signal)
 
         request = json.loads(self.rfile.read(int(self.headers["Content-Length"])))

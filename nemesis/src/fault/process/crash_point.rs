@@ -80,7 +80,7 @@ impl Aim {
             "a crash point needs growler's disks, which do not work on this machine: see `growler doctor`",
         )?;
 
-        let _ = tokio::time::timeout(self.wait, armed.trap.sprung()).await;
+        let _ = growler_clock::timeout(self.wait, armed.trap.sprung()).await;
         if takes_first {
             let first = armed.trap.strike().map(|strike| strike.node);
             found.targets.extend(first.or_else(|| self.pick_running(watched, stage)));

@@ -1,4 +1,24 @@
-//! The causes of a node's crash, and the sentence that lists them.
+//! What a node's failure may mean, the causes of a crash, and the sentence that lists them.
+
+/// The classification of one exit, failed start or alarm of a node: a crash, a possible crash, or harmless.
+#[derive(Debug)]
+pub(super) enum Judgement {
+    Crash(Cause),
+    /// A crash that a disk fault allows, with a clause that begins with "it".
+    Allowed(String),
+    /// The node may be down through no fault of its own, which excuses its outage. The text follows the node's name.
+    Undecided(String),
+    /// The node is still down, perhaps without a crash. Its outage is not excused.
+    StillDown(String),
+    /// A crash looks like a manager's ordinary restart here, so the run does not claim that no node crashed.
+    Unchecked(String),
+    /// A restart that nothing explains, and that may have been a crash. The run cannot pass.
+    Unknown(String),
+    Note(String),
+    /// The manager has restarted another process.
+    Restart,
+    Expected,
+}
 
 /// One cause of a node's crash, by the source of the evidence. Each holds a clause that begins with "it" or "its".
 #[derive(Debug, PartialEq, Eq)]

@@ -22,18 +22,19 @@
 //! that stays down after `start` has crashed if that agent has started it before; otherwise the command may be wrong.
 //!
 //! If another of its processes is missing for `deadline`, the result is `node-crashed` if growler started all nodes, and
-//! otherwise `environment`. A server under a supervisor has crashed only if it died of a signal such as SIGSEGV.
+//! otherwise `environment`. [`super::supervised`] has the rules for a process that a supervisor restarts.
 
 use std::time::Duration;
 
 use growler_checker::finding::{Note, NoteKind};
 
-use super::crash_causes::{self, Cause};
+use super::crash_causes::{self, Cause, Judgement};
+use super::supervised::End;
 use super::{Cover, Downtime, Excuse, Log, NodeVerdict};
 use crate::text::words::{counted, seconds};
 use crate::verdict::Crash;
 use crate::verdict::node_events::{
-    Action, Controller, EndCause, Exit, ExitKind, Intervention, NodeEvent, Period, ProcessEnd, Time,
+    Action, Controller, Exit, ExitKind, Intervention, NodeEvent, Period, ProcessEnd, Time,
 };
 
 const MAY_HAVE_CRASHED: &str = "a node may have crashed unseen";
@@ -44,27 +45,6 @@ const RETURN_LAG: Duration = Duration::from_secs(5);
 /// The tolerance for the recorded exit time of a node that growler runs, which the thread that reaps the process may take late.
 /// An exit this long after a disk fault is still allowed, unless the nemesis found the node down within this time of the exit.
 const REAPED_WITHIN: Duration = Duration::from_millis(250);
-
-/// How late the end of a supervised server may be reported, because the server is polled.
-const SERVER_END_LAG: Duration = Duration::from_secs(1);
-
-/// The classification of one exit, failed start or alarm of a node: a crash, a possible crash, or harmless.
-#[derive(Debug)]
-enum Judgement {
-    Crash(Cause),
-    /// A crash that a disk fault allows, with a clause that begins with "it".
-    Allowed(String),
-    /// The node may be down through no fault of its own, which excuses its outage. The text follows the node's name.
-    Undecided(String),
-    /// The node is still down, perhaps without a crash. Its outage is not excused.
-    StillDown(String),
-    /// A crash looks like a manager's ordinary restart here, so the run does not claim that no node crashed.
-    Unchecked(String),
-    Note(String),
-    /// The manager has restarted another process.
-    Restart,
-    Expected,
-}
 
 struct Failure {
     at: Time,
@@ -90,6 +70,7 @@ pub(super) fn judge<'a>(
         let mut causes = Vec::new();
         let mut allowed = Vec::new();
         let mut restarts = 0_u64;
+        let mut unknown = None;
         for Failure { at, down, judgement } in failures {
             match judgement {
                 Judgement::Crash(cause) => {
@@ -118,6 +99,7 @@ pub(super) fn judge<'a>(
                     verdict.add_note(Note::new(NoteKind::NodesNotWatched, MAY_HAVE_CRASHED));
                     verdict.add_note(Note::remark(format!("{node} {what}")));
                 }
+                Judgement::Unknown(what) => unknown = unknown.or(Some(format!("{node} {what}"))),
                 Judgement::Note(what) => verdict.add_note(Note::remark(format!("{node} {what}"))),
                 Judgement::Restart => restarts += 1,
                 Judgement::Expected => (),
@@ -132,6 +114,7 @@ pub(super) fn judge<'a>(
                 reason: crash_causes::sentence(node, &causes),
             });
         }
+        verdict.service.unknown_restarts.extend(unknown);
         if restarts > 0 {
             let restarts = counted(restarts, "restart");
             verdict.add_note(Note::remark(format!(
@@ -160,7 +143,7 @@ fn failure(event: &NodeEvent, name: &str, interventions: &[&Intervention], log: 
         NodeEvent::ServerEnd { node, at, program, cause } if node == name => Some(Failure {
             at: *at,
             down: None,
-            judgement: judge_server_end(*at, program, cause, interventions),
+            judgement: End { node, at: *at, program, cause }.judge(interventions, log),
         }),
         // An agent reports the exit itself, with its circumstances.
         NodeEvent::FoundDown { node, at, reason } if node == name && !log.controller(node).has_agent() => {
@@ -229,41 +212,13 @@ fn was_found_down(exit: &Exit, log: &Log<'_>) -> bool {
     )
 }
 
-fn judge_server_end(at: Time, program: &str, cause: &EndCause, interventions: &[&Intervention]) -> Judgement {
-    let is_recent = |one: &&&Intervention| {
-        one.period.from <= at && one.period.until.is_none_or(|until| at.since(until) <= SERVER_END_LAG)
-    };
-    let mut recent = interventions.iter().filter(is_recent).map(|one| &one.action);
-
-    match cause {
-        EndCause::Exit => Judgement::Restart,
-        EndCause::Unknown => Judgement::Unchecked(format!(
-            "lost its server process `{program}`, and only Linux 6.15 or later can tell whether that crashed"
-        )),
-        EndCause::Crash(signal) => {
-            let clause = format!("its server process `{program}` died of {signal}");
-            if has_disk_fault(interventions, at, SERVER_END_LAG) {
-                Judgement::Allowed(clause)
-            } else if recent.any(may_end_server) {
-                Judgement::Restart
-            } else {
-                Judgement::Crash(Cause::Seen(clause))
-            }
-        }
-    }
-}
-
-/// Whether this action can explain the death of a supervised server: a custom fault may send any signal, and a node that changes
-/// its membership may refuse to run.
-fn may_end_server(action: &Action) -> bool {
-    matches!(action, Action::CustomFault(_) | Action::Join | Action::Replace | Action::Leave)
-}
-
-/// Classifies the exit of one of a node's other processes. It can be a crash only if the node's main process has not replaced it
-/// within `deadline` of the exit or of the last heal, whichever is later.
+/// Classifies the exit of one of a node's other processes. One that was replaced is judged by how it ended. Any other is a crash
+/// if it is missing for `deadline` after the exit or the last heal, whichever is later.
 fn judge_process_end(end: &ProcessEnd, interventions: &[&Intervention], log: &Log<'_>) -> Judgement {
+    let ProcessEnd { node, program, cause, .. } = end;
     if end.replaced.is_some() {
-        return Judgement::Restart;
+        let end = cause.as_ref().map(|cause| End { node, at: end.noticed, program, cause });
+        return end.map_or(Judgement::Restart, |end| end.judge(interventions, log));
     }
     let mut changes = interventions
         .iter()
@@ -272,7 +227,6 @@ fn judge_process_end(end: &ProcessEnd, interventions: &[&Intervention], log: &Lo
         return Judgement::Expected;
     }
 
-    let program = &end.program;
     let until = end.node_down.unwrap_or(end.waited_until);
     // The kill that took the node down is no obstacle, but a fault that had long been active is.
     let obstacles =

@@ -24,7 +24,9 @@
 //! - An excuse covers its own node and period. While one node is excused or was stopped by somebody else, another is
 //!   blamed only if a third served the same request.
 //! - On a busy machine, `not-recovered` becomes `vacuous` (3) after timeouts and retryable errors, and `unknown` (2)
-//!   after others. The verdict quotes the most frequent error, and never interprets its message.
+//!   after others, except that of a missing table. The verdict quotes the most frequent error, and never interprets its message.
+//! - If such an outage lasts beyond the load, a *second wait* repeats the probes. If the nodes then get CPU and still do not
+//!   serve, the whole outage is `not-recovered` after all.
 //! - Unless a fault explains the outage, final reads follow only under strong consistency. Nothing excuses wrong data.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -34,12 +36,15 @@ use growler_checker::internal::CollectTree;
 use growler_checker::internal::ErrorClass::{MissingTable, ServerError, Throttled, TimedOut};
 
 use super::{Cover, Downtime, Excuse, Log, NodeVerdict, Readability};
-use crate::verdict::errors::ErrorCounts;
+use crate::verdict::errors::{ErrorCounts, RequestError};
 use crate::verdict::node_events::{NodeEvent, Occasion, Period, Probe, Reach, Round, Time, destination};
 use crate::verdict::service::{Doubt, Miss};
 
 const LOST_TABLE: &str =
     "the endpoint has lost growler's table and its acknowledged writes, or the table was deleted";
+
+const CONFIRMED: &str =
+    "the busy machine does not explain the outage: it lasted through a second wait, without load";
 
 /// The probes of one round that one node missed. Without a node, they are the probes of the cluster as a whole.
 struct Outage<'a> {
@@ -74,13 +79,15 @@ enum Cause<'a> {
     Outside,
 }
 
-/// Finds the cause of each outage, round by round, and adds the resulting misses, reasons and notes to `verdict`.
+/// Finds the cause of each outage, round by round, and adds the resulting misses, reasons and notes to `verdict`. Returns
+/// whether a second wait has confirmed an outage.
 pub(super) fn judge(
     log: &Log<'_>,
     excuses: &[Excuse],
     downtimes: &[Downtime<'_>],
     verdict: &mut NodeVerdict,
-) {
+) -> bool {
+    let mut is_confirmed = false;
     let mut pasts: BTreeMap<Option<&str>, Past> = BTreeMap::new();
     let mut outside = Vec::new();
     let mut crashed = Vec::new();
@@ -99,6 +106,7 @@ pub(super) fn judge(
         let lost_peer = excused_peer.or(has_stopped_peer.then_some(Cause::Outside));
 
         verdict.readability = Readability::Full;
+        verdict.ends_in_doubt = false;
         for (outage, own_cause) in outages.into_iter().zip(causes) {
             // The node may depend on that lost peer, and so takes on its cause, unless another node served the same request.
             let may_depend =
@@ -108,10 +116,14 @@ pub(super) fn judge(
             verdict.readability = verdict.readability.max(readability(&outage, cause));
             match cause {
                 Cause::Excused(excuse) => verdict.add_excused(excuse, &outage.describe()),
+                Cause::Fault | Cause::Itself if round.occasion == Occasion::SecondWait => {
+                    is_confirmed |= confirm_misses(&outage, log, verdict);
+                }
                 Cause::Fault | Cause::Itself => {
                     let has_crashed = downtimes.iter().any(|downtime| outage.is_during(downtime));
                     let is_certain = add_misses(&outage, has_crashed, log, verdict);
                     pasts.entry(outage.node).or_default().is_reported |= is_certain;
+                    verdict.ends_in_doubt |= !is_certain;
                 }
                 Cause::Crash => crashed.push(outage.describe()),
                 Cause::Outside => outside.extend(outage.probes),
@@ -125,6 +137,7 @@ pub(super) fn judge(
     if !outside.is_empty() {
         verdict.add_environment(describe_outside(&outside));
     }
+    is_confirmed
 }
 
 /// Whether the node was probably stopped from outside, so that its outage is not just the effect of another node's outage in the
@@ -230,6 +243,18 @@ impl Outage<'_> {
         served.any(|other| self.probes.iter().any(|missed| missed.request == other.request))
     }
 
+    /// The most frequent error of one of its probes, or else of all.
+    fn error_of(&self, probe: &Probe) -> Option<RequestError> {
+        probe.errors.most_frequent().or_else(|| self.errors.most_frequent())
+    }
+
+    /// The doubt about one of its probes, if a busy machine can explain that.
+    fn doubt(&self, probe: &Probe, log: &Log<'_>) -> Option<Doubt> {
+        let allowed = self.round.began.ns()..self.round.deadline.ns();
+        let doubt = Doubt::of(self.error_of(probe).as_ref(), probe.errors.are_retryable());
+        doubt.filter(|_| log.busy.explains(&allowed, probe.served.map(Time::ns)))
+    }
+
     fn describe(&self) -> String {
         let quotation = self.errors.most_frequent().map(|error| format!("; {}", error.quotation()));
         format!(
@@ -264,9 +289,7 @@ fn add_misses(outage: &Outage<'_>, has_crashed: bool, log: &Log<'_>, verdict: &m
     let allowed = round.began.ns()..round.deadline.ns();
     let mut is_certain = false;
     for probe in &outage.probes {
-        let served_ns = probe.served.map(Time::ns);
-        let is_explained = !has_crashed && log.busy.explains(&allowed, served_ns);
-        let doubt = is_explained.then(|| Doubt::of(probe.errors.are_retryable()));
+        let doubt = outage.doubt(probe, log).filter(|_| !has_crashed);
         is_certain |= doubt.is_none();
 
         verdict.service.add_miss(Miss {
@@ -275,12 +298,31 @@ fn add_misses(outage: &Outage<'_>, has_crashed: bool, log: &Log<'_>, verdict: &m
             occasion: round.occasion,
             began_ns: allowed.start,
             allowed_ns: allowed.end - allowed.start,
-            served_ns,
-            error: probe.errors.most_frequent().or_else(|| outage.errors.most_frequent()),
+            served_ns: probe.served.map(Time::ns),
+            error: outage.error_of(probe),
             doubt,
         });
     }
     is_certain
+}
+
+/// Takes an outage in the second wait. For each probe that a lack of CPU cannot explain, it makes the earlier misses since the node
+/// last served definite. Returns whether any was in doubt.
+fn confirm_misses(outage: &Outage<'_>, log: &Log<'_>, verdict: &mut NodeVerdict) -> bool {
+    let Some(since) = outage.past.first_missed else { return false };
+    let is_refused = |probe: &Probe| log.had_cpu_in_second_wait() || outage.doubt(probe, log).is_none();
+
+    let is_confirmed = verdict.service.confirm(|miss| {
+        let is_same = |probe: &Probe| probe.node == miss.node && probe.request == miss.request;
+        miss.began_ns >= since.ns() && outage.probes.iter().any(|probe| is_same(probe) && is_refused(probe))
+    });
+    if is_confirmed {
+        verdict.add_note(Note::remark(CONFIRMED));
+        if outage.errors.are_mostly(&[MissingTable]) {
+            verdict.add_note(Note::remark(LOST_TABLE));
+        }
+    }
+    is_confirmed
 }
 
 fn describe_outside(probes: &[&Probe]) -> String {

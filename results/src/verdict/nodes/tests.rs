@@ -1,6 +1,8 @@
 //! Tests the verdict for each combination of controller, failure and fault, from node events alone. Times are in seconds.
 
+mod second_wait;
 mod story;
+mod supervised;
 
 use Controller::{Agent, Commands, External, Local, Stack};
 use growler_checker::anomaly::{DIVERGED, LOST_WRITE, STALE_READ, UNAVAILABLE, admits};
@@ -12,7 +14,7 @@ use growler_checker::verdict::Anomaly;
 use self::story::Failure::{Exits, Hangs, Rejects, Throttles};
 use self::story::{Story, at, busy, client_link, exit, failed_heal, intervention, period, shortage};
 use super::*;
-use crate::verdict::node_events::{EndCause, ExitKind, ProcessEnd, Reach};
+use crate::verdict::node_events::{EndCause, ExitKind, Occasion, ProcessEnd, Reach};
 use crate::verdict::{Results, Verdict, run_finding, run_report};
 
 const CONTROLLERS: [Controller; 5] = [Local, Stack, Agent, Commands, External];
@@ -158,6 +160,7 @@ fn a_manager_may_restart_a_process_but_not_lose_it() {
         let end = ProcessEnd {
             node: "n1".to_owned(),
             program: "server".to_owned(),
+            cause: None,
             noticed: at(noticed),
             waited_until: at(110),
             replaced: replaced.map(at),
@@ -448,20 +451,5 @@ fn a_failed_heal_excuses_neither_wrong_data_nor_an_earlier_partition() {
         input.add_check("check", run_report([finding.clone()]));
         let expected = if stands { Verdict::Violation } else { Verdict::Environment };
         assert_eq!(Results::decide(&input, &admits).verdict, expected, "{finding:?}");
-    }
-}
-
-#[test]
-fn crashes_count_as_checked_only_if_each_end_of_a_server_has_a_known_cause() {
-    for (cause, outcome, is_checked) in [
-        (EndCause::Crash("SIGABRT".to_owned()), CRASH, true),
-        (EndCause::Exit, "pass", true),
-        (EndCause::Unknown, "pass", false),
-    ] {
-        let end = NodeEvent::ServerEnd { node: "n1".to_owned(), at: at(30), program: "db".to_owned(), cause };
-        let story = Story::new(Local).with(end);
-
-        assert_eq!(story.outcome(), outcome);
-        assert_eq!(story.input().reports()["crashes"].unchecked.is_none(), is_checked, "{outcome}");
     }
 }

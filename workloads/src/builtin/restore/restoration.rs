@@ -6,8 +6,8 @@ use std::sync::atomic::Ordering;
 use std::time::{Duration, SystemTime};
 
 use growler_checker::dynamodb::restore::{Contents, Source};
+use growler_clock::Moment;
 use serde_json::{Value, json};
-use tokio::time::Instant;
 
 use super::{INDEX, Restores};
 use crate::dynamodb::outcome::CAP_REACHED;
@@ -51,14 +51,14 @@ pub(super) struct Restoration<'a> {
     client: &'a Client,
     node: usize,
     target: String,
-    began: Instant,
+    began: Moment,
 }
 
 impl<'a> Restoration<'a> {
     pub(super) fn new(workload: &'a Restores, client: &'a Client, node: usize) -> Self {
         let target =
             format!("{}-r{}", workload.table.name(), workload.attempts.fetch_add(1, Ordering::Relaxed));
-        Self { workload, client, node, target, began: Instant::now() }
+        Self { workload, client, node, target, began: Moment::now() }
     }
 
     /// The restored contents. A restore changes nothing in the workload's table, so every other outcome is a plain failure.
@@ -123,7 +123,7 @@ impl<'a> Restoration<'a> {
                 return Err(failure);
             }
             Outcome::Info(failure) => {
-                let (sent, mut node) = (Instant::now(), self.node);
+                let (sent, mut node) = (Moment::now(), self.node);
                 while describe(self.client, node, &self.target).await.is_err() {
                     if failure.is_refusal() || sent.elapsed() >= APPEARS_WITHIN {
                         return Err(failure);
@@ -157,7 +157,7 @@ impl<'a> Restoration<'a> {
 
     /// Requests this time on the run's clock, whatever window the server advertises: what it accepts is checked.
     async fn request_time(&mut self, time: Duration) -> Result<(), Failure> {
-        let ago = self.workload.options.clock_start.elapsed().saturating_sub(time);
+        let ago = (Moment::of(self.workload.options.clock_start) + time).age();
         let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
         let restore_date_time = now.saturating_sub(ago).as_millis() as f64 / 1000.0;
         let source_table_name = self.workload.table.name();
@@ -208,7 +208,7 @@ impl<'a> Restoration<'a> {
 
     /// Reads the index until it matches the items, or it has had the time to converge and a scan per node.
     async fn read_index(&mut self, items: &[Value], is_listed: bool) -> Result<Vec<Value>, Failure> {
-        let (began, mut scans) = (Instant::now(), 0);
+        let (began, mut scans) = (Moment::now(), 0);
         loop {
             match scan(self.client, self.node, &self.target, Some(INDEX.name)).await.outcome.into_result() {
                 Ok(rows) => {

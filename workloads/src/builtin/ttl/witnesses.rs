@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use growler_checker::finding::NoteKind;
 use growler_checker::history::{EventType, Key};
-use tokio::time::Instant;
+use growler_clock::Moment;
 
 use super::{Expiring, LASTING, RENEWED, SECONDS, SOON, TTL};
 use crate::descriptor::prelude::*;
@@ -97,7 +97,7 @@ impl Expiring {
     /// How long an item stays after its expiry time. None if it outlasts the wait.
     async fn await_expiry(&self, client: &Client) -> Result<Option<Duration>, PrepareError> {
         Retrier::new(client, TTL.name()).ask(&self.put("probe", 1, SOON)).await?;
-        let written = Instant::now();
+        let written = Moment::now();
         loop {
             let delay = written.elapsed().saturating_sub(Duration::from_secs(SECONDS));
             // One for each read, so that the pauses do not use up its patience.

@@ -4,8 +4,8 @@
 //! This applies to a cluster file with `leader-only`. The *canary* is a separate table whose items the probes read and write.
 
 use std::collections::BTreeMap;
-use std::time::Instant;
 
+use growler_clock::Moment;
 use growler_workloads::dynamodb::{Client, ClientFactory};
 use growler_workloads::internal::{PrepareError, create_canary_at};
 use growler_workloads::probe::Canary;
@@ -48,7 +48,7 @@ impl LeaderSearch {
 
     pub(super) async fn run(&self, leader: &Leader, canary: &Canary) -> Result<(), PrepareError> {
         let nodes = Vec::from_iter(0..leader.nodes.len());
-        let began = Instant::now();
+        let began = Moment::now();
         while let Some(errors) = self.create_table(canary).await? {
             if began.elapsed() >= leader.patience {
                 return Err(not_found(leader, "CreateTable", leader.describe_search(&nodes, &errors)));

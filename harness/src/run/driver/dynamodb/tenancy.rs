@@ -9,10 +9,11 @@ use std::collections::VecDeque;
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use futures_util::future::join_all;
 use growler_checker::internal::ErrorClass;
+use growler_clock::Moment;
 use growler_workloads::SharedTable;
 use growler_workloads::dynamodb::{Caps, Client};
 use growler_workloads::internal::PrepareError;
@@ -167,7 +168,7 @@ impl Tenancy {
     /// Waits up to `patience` until every endpoint that is not avoided serves a write. Returns true, at once, if a probe finds
     /// the table missing, and false otherwise, also when `patience` runs out.
     async fn await_writes(&self, patience: Duration) -> bool {
-        let (began, mut waiting) = (Instant::now(), Vec::from_iter(0..self.health.endpoints()));
+        let (began, mut waiting) = (Moment::now(), Vec::from_iter(0..self.health.endpoints()));
         loop {
             let avoided = self.health.avoided();
             waiting.retain(|node| !avoided.contains(node));

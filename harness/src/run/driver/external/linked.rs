@@ -3,9 +3,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use growler_clock::Moment;
 use growler_workloads::external::protocol::{Call, Reply};
 use serde_json::Value;
-use tokio::time::{Instant, timeout_at};
 
 use crate::linked::client::{AnyClient, AnyConnection, ClientError, Node, Request, Response};
 use crate::panics;
@@ -39,11 +39,11 @@ impl LinkedConnection {
         patience: Duration,
     ) -> Result<Reply, String> {
         let is_operation = !matches!(call.function(), "set-up" | "tear-down");
-        let deadline = Instant::now() + if is_operation { timeout } else { patience };
+        let deadline = Moment::now() + if is_operation { timeout } else { patience };
         panics::catch(self.exchange(call, deadline)).await?
     }
 
-    async fn exchange(&mut self, call: &Call, deadline: Instant) -> Result<Reply, String> {
+    async fn exchange(&mut self, call: &Call, deadline: Moment) -> Result<Reply, String> {
         // The connection is put back only after a response, so that no call can read the response to an earlier one.
         let mut connection = match self.open.take() {
             Some(connection) => connection,
@@ -86,9 +86,7 @@ impl LinkedConnection {
     }
 }
 
-async fn until<T>(
-    deadline: Instant,
-    work: impl Future<Output = Result<T, ClientError>>,
-) -> Result<T, String> {
-    timeout_at(deadline, work).await.map_err(|_| "timeout".to_owned())?.map_err(|e| e.to_string())
+async fn until<T>(deadline: Moment, work: impl Future<Output = Result<T, ClientError>>) -> Result<T, String> {
+    let outcome = growler_clock::timeout(deadline.since(Moment::now()), work).await;
+    outcome.map_err(|_| "timeout".to_owned())?.map_err(|e| e.to_string())
 }

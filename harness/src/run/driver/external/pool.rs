@@ -13,10 +13,11 @@ use async_trait::async_trait;
 use futures_util::future::select_all;
 use growler_checker::history::EventType;
 use growler_checker::internal::ClientFailure;
+use growler_clock::timeout;
 use growler_workloads::external::unsuccessful;
 use growler_workloads::workload::{Completion, Executor, Invocation, Service};
 use tokio::sync::{Mutex, OwnedMutexGuard};
-use tokio::time::{Instant, timeout};
+use tokio::time::Instant;
 
 use super::binding::Binding;
 use super::client::{Client, Launcher, Trouble};

@@ -32,6 +32,7 @@ struct Cores {
     count: u32,
     /// Time spent in processes, or stolen by a hypervisor. Interrupts are left out, since the run's own traffic causes many.
     used: u64,
+    stolen: u64,
     idle: u64,
     total: u64,
 }
@@ -44,6 +45,12 @@ impl CpuTimes {
         let allowed = allowed_cores(&fs::read(proc.join("self/status")).ok()?);
         let cores = Cores::parse(&fs::read_to_string(proc.join("stat")).ok()?, allowed.as_ref());
         (cores.total > 0).then(|| Self { processes, cores, quota: Quota::read(root) })
+    }
+
+    /// The fraction of the cores that a hypervisor took since `before`.
+    pub(super) fn stolen_since(&self, before: &Self) -> f64 {
+        let total = self.cores.total.saturating_sub(before.cores.total).max(1);
+        self.cores.stolen.saturating_sub(before.cores.stolen) as f64 / total as f64
     }
 
     /// The fraction of the cores, or of the cgroup's quota, that other processes took since `before`. `None` if the
@@ -83,6 +90,7 @@ impl Cores {
         for times @ [user, nice, system, idle, io_wait, _, _, stolen] in stat.lines().filter_map(core) {
             sum.count += 1;
             sum.used += user + nice + system + stolen;
+            sum.stolen += stolen;
             sum.idle += idle + io_wait;
             sum.total += times.iter().sum::<u64>();
         }

@@ -13,11 +13,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
+use growler_clock::{Moment, timeout};
 use growler_nemesis::cluster::NodeName;
 use tokio::net::TcpStream;
-use tokio::time::{sleep, timeout};
+use tokio::time::sleep;
 
 use super::{AgentNode, Agents};
 use crate::target::endpoints::resolve;
@@ -75,7 +76,7 @@ impl Agents {
         let may_be_starting = node.remote.was_started() || self.file.set_up.is_some();
         let patience = if may_be_starting { self.file.deadline } else { PATIENCE };
 
-        let began = Instant::now();
+        let began = Moment::now();
         let mut delay = FIRST_DELAY;
         let mut strangers = 0;
         loop {

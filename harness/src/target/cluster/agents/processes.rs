@@ -12,10 +12,11 @@ use std::time::{Duration, Instant};
 
 use futures_util::FutureExt;
 use futures_util::future::join_all;
+use growler_clock::{Moment, timeout};
 use growler_nemesis::cluster::{ClusterError, ProcessState, Shutdown};
 use growler_nemesis::internal::{Effect, RemoteExit};
 use tokio::task::JoinHandle;
-use tokio::time::{sleep, timeout};
+use tokio::time::sleep;
 
 use super::{AgentNode, Agents, CONFIRMATION_TIME};
 use crate::spec::Variables;
@@ -218,7 +219,7 @@ impl Agents {
             ));
         }
 
-        let began = Instant::now();
+        let began = Moment::now();
         let started = node.remote.start().await;
         if node.remote.take_stayed_down() {
             runner.journal.record_start(name, &node.manual_stop_without_pid());
@@ -245,7 +246,7 @@ impl Agents {
     /// file's `deadline`, because the previous node may still be starting, and a rollback cannot be skipped.
     async fn reserve_outage(&self, runner: &CommandRunner, target: &str) -> Result<(), String> {
         let is_upgrading = self.effects().iter().any(|(_, effect)| *effect == Effect::Upgraded);
-        let began = Instant::now();
+        let began = Moment::now();
         loop {
             let reserved = self.try_reserve_outage(runner, target).await;
             if reserved.is_ok() || !is_upgrading || began.elapsed() >= self.file.deadline {

@@ -7,7 +7,8 @@
 use std::time::{Duration, Instant};
 
 use futures_util::future::join_all;
-use tokio::time::{sleep, timeout};
+use growler_clock::{Moment, timeout};
+use tokio::time::sleep;
 
 use growler_results::internal::nodes::Action;
 
@@ -187,7 +188,7 @@ impl CommandRunner {
     /// Waits for a custom fault whose `end` does nothing, such as a reboot, to pass, so that its time does not count as recovery.
     /// Returns once `proof` fails or `may_be_under_way` is false, or without an error after the cluster file's `deadline`.
     async fn await_event(&self, name: &str, variables: &Variables) {
-        let began = Instant::now();
+        let began = Moment::now();
         while began.elapsed() < self.file.deadline
             && self.may_be_under_way(name, &variables.own.node).await
             && self.is_proven(name, variables).await

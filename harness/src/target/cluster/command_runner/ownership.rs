@@ -8,9 +8,8 @@
 //! which `growler clean` or the next run undoes what a killed run left. An *external* node is one that the cluster file's
 //! commands control, not a child process of growler.
 
-use std::time::Instant;
-
 use futures_util::future::join_all;
+use growler_clock::Moment;
 use growler_nemesis::cluster::ProcessState;
 
 use super::{CommandRunner, FIRST_OBSERVATIONS, InFlight, LOOK_EVERY, NodeRecord, Origin, render};
@@ -123,7 +122,7 @@ impl CommandRunner {
         self.send("start", command, &mut in_flight.start).await?;
 
         // If it never responds, the workload's set-up says so.
-        let began = Instant::now();
+        let began = Moment::now();
         while began.elapsed() < self.file.deadline
             && self.contact_at(node, endpoint).await != Contact::Responds
         {

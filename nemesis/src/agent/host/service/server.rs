@@ -1,13 +1,22 @@
-//! Watches the process that owns the node's listening socket, which a supervisor inside the node may restart.
+//! Watches the process that owns the node's listening socket, and the node's companions. A supervisor inside the node may
+//! restart them.
+
+use nix::unistd::Pid;
 
 use super::Service;
-use crate::platform::server_watch::{EndCause, ServerEnd, ServerWatch, find_server};
+use crate::agent::protocol::{Companion, Process};
+use crate::platform::server_watch::{EndCause, Server, ServerEnd, ServerWatch, find_server};
+
+/// How many ends of companions a status repeats.
+const ENDS_KEPT: usize = 16;
 
 #[derive(Default)]
 pub(super) struct Servers {
     watch: ServerWatch,
     /// The ends that the driver has not been told of.
     ends: Vec<ServerEnd>,
+    /// The required companions, alive or not, in the order in which they were found.
+    companions: Vec<(Process, Server)>,
 }
 
 impl Service {
@@ -24,6 +33,24 @@ impl Service {
         let end = servers.watch.poll(main, port);
         servers.ends.extend(end.filter(|end| counts_restarts || end.cause != EndCause::Exit));
         std::mem::take(&mut servers.ends)
+    }
+
+    /// Starts to watch the required ones of the `live` companions, and returns how the latest earlier ones ended.
+    pub(crate) fn follow_companions(&self, live: &[Companion]) -> Vec<(Process, EndCause)> {
+        let watched = &mut self.servers.lock().companions;
+        for Companion { process, .. } in live.iter().filter(|companion| companion.is_required) {
+            if watched.iter().all(|(known, _)| known != process) {
+                let server = Server::open(Pid::from_raw(process.pid.cast_signed()));
+                watched.extend(server.map(|server| (*process, server)));
+            }
+        }
+
+        let dead = watched.iter_mut().filter(|(process, _)| !process.is_alive());
+        let mut ends: Vec<_> = dead.map(|(process, server)| (*process, server.end().cause)).collect();
+        for (oldest, _) in ends.drain(..ends.len().saturating_sub(ENDS_KEPT)) {
+            watched.retain(|(process, _)| *process != oldest);
+        }
+        ends
     }
 
     /// Keeps a crash since the last poll, which a stop of the node would hide.

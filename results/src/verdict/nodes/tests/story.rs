@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use growler_checker::anomaly::admits;
 
-use self::Failure::{Exits, Hangs, Rejects, Throttles};
+use self::Failure::{Exits, Hangs, LostTable, Rejects, Throttles};
 use crate::internal::nodes::Controller::{Agent, Local, Stack};
 use crate::internal::nodes::*;
 use crate::verdict::busy_time::BusyPeriod;
@@ -26,6 +26,7 @@ pub(super) enum Failure {
     Rejects,
     Throttles,
     Exits,
+    LostTable,
 }
 
 impl Failure {
@@ -34,6 +35,7 @@ impl Failure {
             Hangs => RequestError::new("timeout", "", false),
             Rejects => RequestError::new("client:Error", "stream not found", false),
             Throttles => RequestError::new("ThrottlingException", "slow down", false),
+            LostTable => RequestError::new("ResourceNotFoundException", "no such table", true),
             Exits => RequestError::new("connection-refused", "", false),
         }
     }

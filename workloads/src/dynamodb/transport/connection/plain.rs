@@ -53,7 +53,7 @@ impl Plain {
         {
             return Ok(live);
         }
-        let dialled = tokio::time::timeout(self.connect, self.dial()).await;
+        let dialled = growler_clock::timeout(self.connect, self.dial()).await;
         dialled.unwrap_or(Err((Seen::ConnectTimeout, String::new())))
     }
 

@@ -8,9 +8,10 @@ use std::io::ErrorKind;
 use std::time::Duration;
 
 use futures_util::future::join_all;
+use growler_clock::timeout;
 use growler_nemesis::cluster::{NodeName, ProcessState};
 use tokio::net::TcpStream;
-use tokio::time::{sleep, timeout};
+use tokio::time::sleep;
 
 use crate::target::cluster::agents::{AgentNode, Agents};
 use crate::target::cluster::node_state::Unhealthy;
