@@ -38,7 +38,7 @@ fn a_run_does_not_pass_if_a_bundled_node_hangs_after_the_last_recovery() {
         assert!(events.contains(&format!(r#"{{"event":"{event}","#)), "{event}: {events}");
     }
     let checked = crate::support::run(&["check", "--json", run.to_str().unwrap()]);
-    assert_eq!(serde_json::from_slice::<serde_json::Value>(&checked.stdout).unwrap(), results);
+    assert_eq!(serde_json::from_slice::<Value>(&checked.stdout).unwrap(), results);
 }
 
 #[test]

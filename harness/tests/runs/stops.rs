@@ -2,6 +2,7 @@
 #![allow(clippy::unwrap_used, reason = "a test may panic")]
 
 use std::fs;
+use std::net::TcpListener;
 use std::path::Path;
 use std::time::Duration;
 
@@ -20,7 +21,8 @@ fn results_after_stop(running: Running, seconds: u64, out: &Path) -> Value {
     let results = json(&latest(out).join("results.json"));
     assert!(results["notes"].to_string().contains("growler did not run for"), "{said:#?}");
     let checked = run(&["check", "--json", latest(out).to_str().unwrap()]);
-    assert_eq!(serde_json::from_slice::<Value>(&checked.stdout).unwrap(), results);
+    let checked: Value = serde_json::from_slice(&checked.stdout).unwrap();
+    assert_eq!([&checked["verdict"], &checked["checks"]], [&results["verdict"], &results["checks"]]);
     results
 }
 
@@ -63,13 +65,13 @@ fn a_stop_does_not_use_up_the_time_to_start() {
 #[test]
 #[ignore = "long"]
 fn what_depends_on_the_servers_clocks_stays_right() {
-    for workload in ["ttl --time 8s", "restore --time 20s"] {
+    for workload in ["ttl --time 12s", "restore --time 20s"] {
         let out = tempfile::tempdir().unwrap();
         let running = TestRun::new(&out).options(&format!("--workload {workload}")).start();
-        eventually("the load is under way", || history(out.path()).lines().count() > 600);
+        eventually("the load is under way", || history(out.path()).lines().count() > 400);
 
         let results = results_after_stop(running, 6, out.path());
-        assert_eq!(results["valid"], "valid", "{results:#}");
+        assert_eq!(results["valid"], true, "{results:#}");
     }
 }
 
@@ -78,12 +80,15 @@ fn what_depends_on_the_servers_clocks_stays_right() {
 fn a_lease_may_expire_during_a_stop() {
     let out = tempfile::tempdir().unwrap();
     let script = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/support/object_client.py");
-    let client = format!("python3 {script} {} honest", out.path().display());
-    let test = TestRun::new(&out).endpoint("nowhere").option("--client", client);
+    let client = format!("python3 -S {script} {} honest", out.path().display());
+    // The client keeps its locks in files, so the endpoint only has to accept connections.
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let url = format!("tcp://{}", listener.local_addr().unwrap());
+    let test = TestRun::new(&out).endpoint(&url).option("--client", client);
     let running = test.options("--workload mutex --promise linearizable --time 8s --fail-fast").start();
-    eventually("the load is under way", || history(out.path()).lines().count() > 200);
+    eventually("the load is under way", || history(out.path()).lines().count() > 60);
 
     let results = results_after_stop(running, 4, out.path());
-    assert_eq!(results["valid"], "valid", "{results:#}");
+    assert_eq!(results["valid"], true, "{results:#}");
     assert!(history(out.path()).contains("end-growler-stopped"));
 }

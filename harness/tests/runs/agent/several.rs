@@ -65,7 +65,8 @@ async fn faults_reach_a_restarted_server_whose_end_is_no_exit() {
 async fn the_exit_status_of_another_process_is_reported() {
     let host = Host::new();
     // The manager never reaps the first server, so that every kernel tells its status.
-    let manager = "(until test -e fail; do sleep 0.1; done; exit 101) & echo $! >server; exec sleep 600";
+    let manager =
+        "sh -c 'until test -e fail; do sleep 0.1; done; exit 101' & echo $! >server; exec sleep 600";
     fs::write(host.path("manager.sh"), manager).unwrap();
     let mut config = host.config(PATIENCE);
     config.spec.pid = "cat pid server 2>/dev/null".to_owned();
