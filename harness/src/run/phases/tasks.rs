@@ -154,6 +154,9 @@ impl Run {
         } else if ReadMode::of(&self.spec.promise) == ReadMode::Strong && self.spec.custom_model().is_none() {
             load.repeat_stale_finals(&scene.before, Duration::ZERO);
         }
+        if self.spec.workload.model == "leased-mutex" {
+            load.record_clock_jumps();
+        }
         let feed = control.feed();
         if let Some(feed) = &feed {
             scene.before.iter().for_each(|event| feed.send(event.clone()));

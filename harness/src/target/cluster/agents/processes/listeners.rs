@@ -8,10 +8,11 @@ use std::io::ErrorKind;
 use std::time::Duration;
 
 use futures_util::future::join_all;
+use growler_clock::timeout;
 use growler_nemesis::cluster::{NodeName, ProcessState};
 use growler_results::internal::masked_output;
 use tokio::net::TcpStream;
-use tokio::time::{sleep, timeout};
+use tokio::time::sleep;
 
 use crate::target::cluster::agents::{AgentNode, Agents};
 use crate::target::cluster::node_state::Unhealthy;
