@@ -140,6 +140,8 @@ fn partition(endpoint: &str) -> &'static str {
         "aws-cn"
     } else if endpoint.contains(".us-gov-") {
         "aws-us-gov"
+    } else if endpoint.contains(".eusc-") {
+        "aws-eusc"
     } else {
         "aws"
     }
@@ -187,6 +189,8 @@ mod tests {
         );
         let china = "https://dynamodb.cn-northwest-1.amazonaws.com.cn";
         assert_eq!(resources(china, Some("ours")), ["arn:aws-cn:dynamodb:*:*:table/ours"]);
+        let sovereign = "https://dynamodb.eusc-de-east-1.amazonaws.eu";
+        assert_eq!(resources(sovereign, Some("ours")), ["arn:aws-eusc:dynamodb:*:*:table/ours"]);
         let arn = "arn:aws:dynamodb:eu-west-1:123456789012:table/ours";
         assert_eq!(resources("http://127.0.0.1:8000", Some(arn)), [arn]);
     }
