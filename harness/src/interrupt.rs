@@ -5,7 +5,8 @@
 //! removing tables, checking), but still heals and stops what growler started. The third ends the process
 //! at once; the nodes die with it.
 //!
-//! SIGHUP counts only as a first one, because a closing terminal may send it twice. Under `nohup` it stays ignored.
+//! Only a repetition of the same signal counts as a further one: GitHub cancels a job with SIGINT and then SIGTERM, and both ask
+//! for the same. SIGHUP counts only as a first one, because a closing terminal may send it twice. Under `nohup` it stays ignored.
 //!
 //! A cluster's own condition (`halt-when`) ends a run like the first one.
 
@@ -50,13 +51,14 @@ impl Interrupt {
         }
         let sender = Arc::clone(&count);
         tokio::spawn(async move {
+            let (mut interrupted, mut terminated) = (0, 0);
             loop {
                 tokio::select! {
-                    Some(()) = interrupts.recv(), if counts_ctrl_c => (),
-                    Some(()) = terminates.recv() => (),
+                    Some(()) = interrupts.recv(), if counts_ctrl_c => interrupted += 1,
+                    Some(()) = terminates.recv() => terminated += 1,
                     else => return,
                 }
-                sender.send_modify(|n| *n = n.saturating_add(1));
+                sender.send_modify(|n| *n = (*n).max(interrupted).max(terminated));
                 if *sender.borrow() >= 3 {
                     std::process::exit(i32::from(growler_results::verdict::Verdict::Interrupted.exit_code()));
                 }

@@ -99,6 +99,19 @@ fn a_hangup_cleans_up_even_if_it_comes_again() {
 
 #[test]
 #[ignore = "long"]
+fn the_two_signals_of_a_cancelled_job_leave_no_table() {
+    let (store, out) = (Store::start(&["--nodes", "1"]), tempfile::tempdir().unwrap());
+    let mut running = TestRun::new(&out).endpoint(store.url()).options("--rate 20 --time 10m").start();
+    running.wait_for_line("main");
+    running.signal(Signal::SIGINT);
+    running.signal(Signal::SIGTERM);
+    let (status, said) = running.wait();
+    assert_eq!(code(status), 130, "{said:#?}");
+    assert_eq!(store.tables(), [""; 0]);
+}
+
+#[test]
+#[ignore = "long"]
 fn an_ignored_hangup_stays_ignored() {
     let out = tempfile::tempdir().unwrap();
     let mut command = Command::new("nohup");
