@@ -1,12 +1,12 @@
 //! Runs Docker's client. Docker runs the containers, and Compose parses the compose file.
 
 use std::ffi::OsStr;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, anyhow, ensure};
-use serde_json::Value;
+use serde_json::{Value, json};
 use tokio::io::{AsyncBufReadExt, AsyncRead, AsyncReadExt, AsyncWriteExt, BufReader};
 
 use crate::platform::supervisor::DaemonStarter;
@@ -19,6 +19,10 @@ const PROGRESS_INTERVAL: Duration = Duration::from_secs(3);
 const LINES_KEPT: usize = 200;
 const LINES_QUOTED: usize = 3;
 const LINE_MAX: u64 = 4096;
+
+const CONFIG: [&str; 3] = ["config", "--format", "json"];
+/// The names that Compose looks for, in its order of preference.
+const DEFAULT_NAMES: [&str; 4] = ["compose.yaml", "compose.yml", "docker-compose.yml", "docker-compose.yaml"];
 
 /// A command of Docker's client. It is killed if its future is dropped, and Ctrl-C does not reach it.
 pub(crate) struct Docker {
@@ -151,25 +155,49 @@ pub(crate) fn message(lines: &[String]) -> String {
     lines[lines.len().saturating_sub(LINES_QUOTED)..].join("; ")
 }
 
-/// The project of a compose file, with its variables, paths and defaults resolved by Compose. This needs no engine.
+/// `docker compose` in the directory of a compose file, where it finds `.env`.
+pub(crate) fn compose(file: &Path) -> Docker {
+    let mut compose = docker("compose");
+    compose.command.current_dir(directory_of(file));
+    compose
+}
+
+fn directory_of(file: &Path) -> &Path {
+    file.parent().filter(|directory| !directory.as_os_str().is_empty()).unwrap_or(Path::new("."))
+}
+
+/// The project of a compose file, with its variables, paths and defaults resolved by Compose. If `docker compose up` in the file's
+/// directory would read it, Compose also chooses the files to merge. This needs no engine.
 pub(crate) async fn read_project(file: &Path) -> anyhow::Result<Value> {
+    let name = file.file_name().filter(|_| file.is_file());
+    let name = name.with_context(|| format!("the compose file {} does not exist", file.display()))?;
     if let Err(e) = docker("compose version").run().await {
         return Err(e.context("a compose file needs `docker compose`, version 2 or later"));
     }
 
-    let mut command = docker("compose");
-    for file in [file.to_owned()].into_iter().chain(override_file(file)) {
-        command = command.args([OsStr::new("--file"), file.as_os_str()]);
-    }
-    command.args(["config", "--format", "json"]).json().await.with_context(|| file.display().to_string())
+    let read = async {
+        let choice = if is_read_by_default(file).await? { &[][..] } else { &[OsStr::new("--file"), name] };
+        compose(file).args(choice).args(CONFIG).json().await
+    };
+    read.await.with_context(|| file.display().to_string())
 }
 
-/// The file that `docker compose up` would merge into this one, if there is any.
-fn override_file(file: &Path) -> Option<PathBuf> {
-    let stem = file.file_stem()?.to_str().filter(|stem| ["compose", "docker-compose"].contains(stem))?;
-    let candidates =
-        ["yaml", "yml"].map(|extension| file.with_file_name(format!("{stem}.override.{extension}")));
-    candidates.into_iter().find(|candidate| candidate.is_file())
+/// Whether Compose reads this file without `--file`: `COMPOSE_FILE` lists it, or else it has the best of the default names.
+async fn is_read_by_default(file: &Path) -> anyhow::Result<bool> {
+    // Compose fills these in from the environment and from `.env`.
+    let variables = json!({ "files": "${COMPOSE_FILE:-}", "separator": "${COMPOSE_PATH_SEPARATOR:-:}" });
+    let question = json!({ "name": "a", "services": { "a": { "image": "a", "environment": variables } } });
+    let command = compose(file).args(["--file", "-"]).args(CONFIG).input(question.to_string().into_bytes());
+    let answer = command.json().await?;
+    let [files, separator] = ["files", "separator"]
+        .map(|name| answer["services"]["a"]["environment"][name].as_str().unwrap_or_default());
+
+    let find = |name: &str| directory_of(file).join(name).canonicalize().ok();
+    let own = Some(file.canonicalize()?);
+    Ok(match files {
+        "" => DEFAULT_NAMES.into_iter().find_map(find) == own,
+        _ => files.split(separator).any(|name| find(name) == own),
+    })
 }
 
 /// Runs Docker's commands from code that is not async, whether or not its thread belongs to a runtime.

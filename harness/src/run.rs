@@ -131,8 +131,10 @@ struct Notes {
     long_lags: Vec<std::ops::Range<u64>>,
 }
 
-/// Plans the faults of a spec for a main phase that begins at time zero. Returns a usage error if they cannot be planned.
+/// Plans the faults of a spec for a main phase that begins at time zero. Returns a usage error if they cannot be planned,
+/// or if its Compose stack cannot be copied.
 pub(crate) fn check(spec: &TestSpec) -> Result<Plan, CommandError> {
+    spec.target.cluster().map_or(Ok(()), crate::target::check_stack).usage()?;
     // Faults that do not fit the run's length are a usage error, which is reported before anything starts.
     faults::plan(spec, 0).usage()
 }

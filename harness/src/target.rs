@@ -23,6 +23,7 @@ mod shortage;
 mod stack;
 mod status;
 
+pub(crate) use stack::check as check_stack;
 pub(crate) use stack::removal::remove_abandoned as remove_abandoned_stacks;
 
 pub(crate) use bundled::{AdminClient, Bundled, BundledOptions, FatalError, SECRET};
@@ -44,6 +45,7 @@ use std::time::Instant;
 
 use anyhow::Context;
 use growler_checker::internal::CollectTree;
+use growler_nemesis::Roster;
 use growler_nemesis::cluster::Cluster;
 use growler_results::internal::nodes::{Controller, Exit, ExitKind, NodeEvent, Setting, Time};
 use growler_results::test_file::SystemUnderTest;
@@ -94,6 +96,12 @@ impl System {
 
     pub(crate) fn nodes(&self) -> Vec<String> {
         self.endpoints().into_iter().map(|e| e.name).collect()
+    }
+
+    /// The roster of a system that has just started.
+    pub(crate) fn roster(&self) -> Roster {
+        let backends = self.own_cluster().map(|cluster| cluster.file().backends());
+        Roster::of(&*self.cluster()).with_backends(backends.unwrap_or_default())
     }
 
     pub(crate) fn endpoints(&self) -> Vec<Endpoint> {

@@ -27,6 +27,7 @@ pub enum Standing {
 #[derive(Debug, Clone)]
 pub struct Roster {
     order: Arc<[NodeName]>,
+    backends: Arc<[NodeName]>,
     standings: watch::Sender<BTreeMap<NodeName, Standing>>,
     abandoned: watch::Sender<bool>,
 }
@@ -38,7 +39,19 @@ impl Roster {
         let (nodes, spares) = (cluster.nodes(), cluster.spares());
         let standing = |node| if spares.contains(node) { Standing::Spare } else { Standing::Member };
         let standings = watch::Sender::new(nodes.iter().map(|node| (node.clone(), standing(node))).collect());
-        Self { order: nodes.into(), standings, abandoned: watch::Sender::new(false) }
+        Self { order: nodes.into(), backends: [].into(), standings, abandoned: watch::Sender::new(false) }
+    }
+
+    /// Marks the nodes that get faults like any member, but no requests.
+    #[must_use]
+    pub fn with_backends(self, backends: Vec<NodeName>) -> Self {
+        Self { backends: backends.into(), ..self }
+    }
+
+    /// Whether clients never send requests to this node.
+    #[must_use]
+    pub fn is_backend(&self, node: &str) -> bool {
+        self.backends.iter().any(|backend| backend == node)
     }
 
     /// A node's standing; `None` if the cluster has no such node.
@@ -54,7 +67,8 @@ impl Roster {
         self.order.iter().filter(|node| wanted.contains(&standings[*node])).cloned().collect()
     }
 
-    /// The nodes that clients use and faults target. A leaving node is among them: it must not serve stale data.
+    /// The nodes that faults target and, apart from backends, clients use. A leaving node is among them: it must not serve stale
+    /// data.
     #[must_use]
     pub fn serving(&self) -> Vec<NodeName> {
         self.with(&[Standing::Member, Standing::Leaving])

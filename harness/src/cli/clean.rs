@@ -90,8 +90,10 @@ impl CleanCommand {
             super::print(&format!("directories of killed runs removed: {}", removed.len()));
             // Most machines have no Docker engine, so it is no error if none responds.
             if block_on(docker("version").run()).is_ok() {
-                for stack in block_on(remove_abandoned_stacks()).environment()? {
-                    super::print(&format!("removed the stack {stack}"));
+                let leftovers = block_on(remove_abandoned_stacks()).environment()?;
+                leftovers.removed.iter().chain(&leftovers.remaining).for_each(|line| super::print(line));
+                if !leftovers.remaining.is_empty() {
+                    return Ok(Verdict::Environment);
                 }
             }
             return Ok(Verdict::Pass);

@@ -222,6 +222,11 @@ impl Probes {
 
         let has_health = |node: usize| self.health.as_ref().is_some_and(|health| health.covers(node));
         for subject in subjects(&self.route, nodes, self.keys.len(), self.services, has_health) {
+            if let Subject::Item { node: Some(node), .. } = subject
+                && self.roster.is_backend(&self.nodes[node])
+            {
+                continue;
+            }
             let attempts = Arc::new(Mutex::new(self.unserved(subject)));
             all.push(Arc::clone(&attempts));
 

@@ -6,7 +6,6 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use anyhow::Context;
-use growler_nemesis::Roster;
 use growler_results::internal::PhaseKind;
 use growler_results::internal::nodes::{NodeEvent, Period, ProbeRequest, Time};
 
@@ -90,7 +89,7 @@ impl Run {
             return Ok(());
         }
         let mut driver = self.new_driver(system)?;
-        let roster = Roster::of(&*system.cluster());
+        let roster = system.roster();
         driver.avoid(&members::absent(&roster, &system.nodes()));
         let prepared = tokio::select! {
             prepared = self.set_up_along_route(&mut *driver, system, &roster) => Some(prepared),

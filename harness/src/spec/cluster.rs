@@ -124,6 +124,8 @@ pub(crate) struct Node {
     pub(crate) cell: Option<String>,
     /// It does not run until the fault `membership` adds it.
     pub(crate) is_spare: bool,
+    /// False with `clients = false`: see [`ClusterFile::backends`].
+    pub(crate) takes_requests: bool,
     /// The command that starts another version, instead of `run` or `start`.
     pub(crate) upgrade: Option<String>,
     /// The signal that asks its process to exit.
@@ -176,6 +178,7 @@ pub(crate) struct Commands {
 struct Written {
     name: Option<String>,
     compose: Option<PathBuf>,
+    outside_connections: Option<bool>,
     #[serde(default)]
     vars: Vars,
     #[serde(default, deserialize_with = "time")]
@@ -300,6 +303,7 @@ impl ClusterFile {
         let shared_endpoint = written.shared_endpoint(&text, &example(0, &written.node.ports()))?;
         let nodes = written.nodes(&text, example)?;
         let mechanisms = written.mechanisms(&text, &nodes)?;
+        let compose = written.compose_file(path, &nodes)?;
         let first = example(0, &Ports::new());
         written.check_faults(&text, &nodes, example)?;
         let maintenance = written.maintenance(&text, &nodes, example)?;
@@ -320,7 +324,7 @@ impl ClusterFile {
         });
         let mut file = Self {
             path: path.to_owned(),
-            compose: written.compose.map(|name| ComposeFile::new(path, &name, &nodes)),
+            compose,
             name: written.name.or(stem).unwrap_or_else(|| "cluster".to_owned()),
             failover: written.failover.unwrap_or(FAILOVER),
             sets_failover: written.failover.is_some(),

@@ -221,7 +221,7 @@ fn find_target(options: &TestOptions, file: Option<ClusterFile>, has_client: boo
         let (table, cacert, aws) = (options.table.clone(), options.cacert.clone(), options.aws.clone());
         file.access = Endpoints { urls: file.client_urls(), table, cacert, aws, ..Endpoints::default() };
         check(&file.access, options.allow_remote)?;
-        if file.shared_endpoint.is_some() {
+        if file.shared_endpoint.is_some() || !file.backends().is_empty() {
             // Probes connect to the nodes' own endpoints, in any protocol.
             Endpoints { urls: file.urls(), ..Endpoints::default() }.check_for_client(options.allow_remote)?;
         }

@@ -1,20 +1,24 @@
 //! A throw-away copy of a Compose stack, for a cluster file with `compose`.
 //!
-//! [`isolation`] rewrites the user's project so that the copy shares nothing with the original, which may be running.
-//! [`networks`] gives each service a fixed address, at which clients reach it from the host. [`helper`] runs the agents and
-//! [`removal`] removes everything, also after a run that was killed.
+//! [`isolation`] rewrites the user's project by the table in [`keys`], so that the copy shares nothing with the original, which
+//! may be running. [`networks`] gives each service a fixed address, at which clients reach it from the host, and [`firewall`]
+//! blocks the other direction. [`helper`] runs the agents, and [`removal`] removes everything, also after a run that was killed.
 //!
 //! An *agent* is a growler process that injects one node's faults, and the *helper* is the container of the agents. A *spare* is
 //! a node that may join the cluster later.
 
 mod binds;
+mod firewall;
 mod helper;
+mod hooks;
+mod images;
 mod isolation;
+mod keys;
 mod networks;
 mod readiness;
 pub(crate) mod removal;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
 use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
@@ -24,15 +28,21 @@ use anyhow::{Context, anyhow, bail};
 use growler_results::internal::nodes::NodeEvent;
 use itertools::Itertools;
 use jiff::Timestamp;
+use parking_lot::Mutex;
 use serde_json::{Value, json};
 
 use crate::clock::RunClock;
-use crate::docker::{Docker, block_on, docker, read_project};
+use crate::docker::{Docker, block_on, compose, docker, read_project};
 use crate::spec::{ClusterFile, Variables, with_host};
 use helper::{Helper, helper_name};
+use images::Builds;
 
 /// The label of everything that belongs to a copy. Its value is the name of the copy's project.
 const LABEL: &str = "growler.project";
+
+/// The subcommand that starts the services that follow it, in the order of their dependencies. It starts no other, which could be
+/// a spare, a node that a fault holds down, or a job that has already run.
+const UP: [&str; 4] = ["up", "--detach", "--no-recreate", "--no-deps"];
 
 pub(super) struct Stack {
     /// The name of the copy's project, with which the names of its containers, networks, volumes and images begin.
@@ -41,6 +51,13 @@ pub(super) struct Stack {
     pub(super) docker_root: PathBuf,
     /// The project, in the JSON form of a compose file.
     project: Value,
+    /// The user's compose file.
+    path: PathBuf,
+    builds: Builds,
+    /// The spares that Compose has not started yet.
+    unstarted: Mutex<BTreeSet<String>>,
+    /// What is added to the error of a failed start.
+    hint: &'static str,
     /// The address of each service that has one.
     addresses: BTreeMap<String, Ipv4Addr>,
     helper: Option<Helper>,
@@ -55,20 +72,47 @@ struct Started {
     at: Timestamp,
     /// The directory for the services' logs.
     logs: PathBuf,
+    /// The project as it was started.
+    project: Value,
+}
+
+/// Checks without an engine that the compose file of a cluster file, if it has one, can be copied.
+pub(crate) fn check(file: &ClusterFile) -> anyhow::Result<()> {
+    let Some(compose) = &file.compose else { return Ok(()) };
+    block_on(read_copy(file, &compose.path, "growler")).map(drop)
+}
+
+/// Reads the project at `path`, and rewrites it into a copy with this name.
+async fn read_copy(file: &ClusterFile, path: &Path, name: &str) -> anyhow::Result<(Value, Builds)> {
+    let spares = file.compose.iter().flat_map(|compose| &compose.spares);
+    let nodes: Vec<&str> = file.nodes.keys().chain(spares).map(String::as_str).collect();
+    let mut project = read_project(path).await?;
+    let builds =
+        isolation::isolate(&mut project, name, &nodes).with_context(|| path.display().to_string())?;
+    Ok((project, builds))
+}
+
+/// A clause for the message about a service that has failed. Empty if the copy may connect to the outside.
+fn outside_hint(file: &ClusterFile) -> &'static str {
+    match &file.compose {
+        Some(compose) if !compose.allows_outside => {
+            "; if it needs a connection out of the stack, which growler blocks, set `outside-connections = true`"
+        }
+        _ => "",
+    }
 }
 
 impl Stack {
     /// Reads and isolates the Compose project, removes the stacks of killed runs, and creates the copy's helper and networks, so
     /// that its addresses are known. It starts no service. `None` unless the file has `compose`.
     pub(super) async fn reserve(file: &ClusterFile) -> anyhow::Result<Option<Self>> {
-        let Some(path) = file.compose.as_ref().map(|compose| &compose.path) else { return Ok(None) };
+        let Some(compose) = &file.compose else { return Ok(None) };
         let name = format!("growler-{:08x}", rand::random::<u32>());
-        let nodes: Vec<&str> = file.nodes.keys().map(String::as_str).collect();
-        let mut project = read_project(path).await?;
-        isolation::isolate(&mut project, &name, &nodes).with_context(|| path.display().to_string())?;
+        let (project, builds) = read_copy(file, &compose.path, &name).await?;
 
-        for abandoned in removal::remove_abandoned().await? {
-            tracing::warn!("an earlier run was killed: removed its stack {abandoned}");
+        let leftovers = removal::remove_abandoned().await?;
+        for sentence in leftovers.removed.iter().chain(&leftovers.remaining) {
+            tracing::warn!("an earlier run left its stack: {sentence}");
         }
 
         let docker_root = docker("info --format {{.DockerRootDir}}").output().await?;
@@ -78,6 +122,10 @@ impl Stack {
             name,
             docker_root: docker_root.into(),
             project,
+            path: compose.path.clone(),
+            builds,
+            unstarted: Mutex::new(compose.spares.iter().cloned().collect()),
+            hint: outside_hint(file),
             addresses: BTreeMap::new(),
             helper: None,
             container_ids: OnceLock::new(),
@@ -85,7 +133,7 @@ impl Stack {
             is_removed: AtomicBool::new(false),
         };
         stack.helper = Some(Helper::start(&stack.name, file.is_run_by_growler).await?);
-        stack.addresses = networks::create(&mut stack.project, &stack.name).await?;
+        stack.addresses = networks::create(&mut stack.project, &stack.name, compose.allows_outside).await?;
         Ok(Some(stack))
     }
 
@@ -132,9 +180,9 @@ impl Stack {
         }
     }
 
-    /// Copies the writable bind mounts, builds the images, starts all services but the spares, and waits until they are healthy.
-    /// Returns a copy of `file` whose nodes have their containers' health checks and stop signals. If a service fails, its log is
-    /// saved under `logs`.
+    /// Builds the images, copies the writable bind mounts, starts all services but the spares, and waits until they are healthy.
+    /// Returns a copy of `file` whose nodes have their containers' health checks, stop signals and hooks. If a service fails, its
+    /// log is saved under `logs`.
     pub(super) async fn start(
         &self,
         file: &ClusterFile,
@@ -148,30 +196,54 @@ impl Stack {
                     json!(escape(&node_variables[name].fill(value)?));
             }
         }
-        binds::copy_sources(&mut project, self.helper.as_ref().context("the stack has no helper")?).await?;
-
-        if services(&project).any(|(_, service)| service["build"].is_object()) {
-            self.compose(&project).args(["build"]).run().await?;
+        for group in self.builds.plan(&mut project) {
+            self.compose(&project).args(["build"]).args(group).run().await?;
         }
+        let helper = self.helper.as_ref().context("the stack has no helper")?;
+        binds::copy_sources(&mut project, helper).await?;
+
         if let Err(e) = self.compose(&project).args(["create"]).run().await {
             return Err(naming_missing_image(e, &project).await);
         }
         let ids = list_containers(&self.name).await?;
         self.container_ids.get_or_init(|| ids);
 
-        let spares = file.compose.as_ref().map_or(&[][..], |compose| &compose.spares);
-        let founders = services(&project).map(|(name, _)| name).filter(|name| !spares.contains(name));
+        let spares = self.unstarted.lock().clone();
+        let founders = services(&project).map(|(name, _)| name).filter(|name| !spares.contains(*name));
         let started = async {
-            self.compose(&project).args(["up", "--detach", "--no-recreate"]).args(founders).run().await?;
+            self.compose(&project).args(UP).args(founders).run().await?;
             readiness::await_health(&self.name, file).await
         };
-        match started.await {
-            Ok(containers) => {
-                self.started.get_or_init(|| Started { at: Timestamp::now(), logs: logs.to_owned() });
-                Ok(readiness::complete(file, &containers))
-            }
-            Err(e) => Err(self.explain(&e, logs).await),
+        let mut file = match started.await {
+            Ok(containers) => readiness::complete(file, &containers),
+            Err(e) => return Err(self.explain(&e, logs).await),
+        };
+        hooks::install(&mut file, &project, helper).await?;
+        self.started.get_or_init(|| Started { at: Timestamp::now(), logs: logs.to_owned(), project });
+        Ok(file)
+    }
+
+    /// Starts `node` if it is a spare that has never run. Compose must do that, since it writes configs and secrets and runs
+    /// hooks only then.
+    pub(super) async fn start_spare(&self, node: &str) -> anyhow::Result<()> {
+        let is_new = self.unstarted.lock().contains(node);
+        if let Some(started) = self.started.get().filter(|_| is_new) {
+            self.compose(&started.project).args(UP).args([node]).run().await?;
+            self.unstarted.lock().remove(node);
         }
+        Ok(())
+    }
+
+    /// The services that run now. If the engine does not respond, these are all services.
+    pub(super) async fn running_services(&self) -> BTreeSet<String> {
+        let Ok(containers) = readiness::inspect(&self.name).await else {
+            return services(&self.project).map(|(name, _)| name.clone()).collect();
+        };
+        containers
+            .iter()
+            .filter(|one| one.is_running())
+            .filter_map(|one| Some(one.service()?.to_owned()))
+            .collect()
     }
 
     /// The reason for the verdict if the engine does not respond or the helper has stopped. `None` if both work.
@@ -197,8 +269,9 @@ impl Stack {
             let Some(failed_at) = container.failed_at().filter(|at| *at > started.at) else { continue };
             let quotation = readiness::save_log(&container, &started.logs).await.unwrap_or_default();
             let reason = format!(
-                "the service {service} {}, and the nodes or the clients may need it; growler restarts only nodes{quotation}",
-                container.trouble()
+                "the service {service} {}, and the nodes or the clients may need it; growler restarts only nodes{quotation}{}",
+                container.trouble(),
+                self.hint
             );
             let reason = file.vars.secrets().redact_output(&reason);
             events.push(NodeEvent::ServiceFailure { at: clock.time_of_timestamp(failed_at), reason });
@@ -206,15 +279,15 @@ impl Stack {
         events
     }
 
-    /// Saves the logs of the failed services under `logs`, and returns `error` with the last line of each appended.
+    /// Saves the logs of the failed services under `logs`, and returns `error` with the last line of each, and a hint.
     pub(super) async fn explain(&self, error: &anyhow::Error, logs: &Path) -> anyhow::Error {
-        anyhow!("{error:#}{}", readiness::save_failures(&self.name, logs).await)
+        anyhow!("{error:#}{}{}", readiness::save_failures(&self.name, logs).await, self.hint)
     }
 
     /// A `docker compose` command for the copy, without a subcommand yet. It reads `project` from a pipe, since the project's
     /// environment may hold secrets.
     fn compose(&self, project: &Value) -> Docker {
-        let command = docker("compose --file - --project-name").args([&self.name]);
+        let command = compose(&self.path).args(["--file", "-", "--project-name", &self.name]);
         command.input(project.to_string().into_bytes()).showing_progress()
     }
 
@@ -244,7 +317,7 @@ async fn list_containers(project: &str) -> anyhow::Result<Vec<String>> {
 /// Adds to `error` the first of the project's images that is not on this machine, if any. Docker's message about a failed pull
 /// may name only the registry.
 async fn naming_missing_image(error: anyhow::Error, project: &Value) -> anyhow::Error {
-    for image in services(project).filter_map(|(_, service)| service["image"].as_str()).unique() {
+    for image in images::used(project) {
         if docker("image inspect").args([image]).run().await.is_err() {
             return error.context(format!("the image {image} is not on this machine"));
         }
@@ -267,4 +340,13 @@ fn entries_mut<'a>(
 /// Doubles each dollar sign, so that Compose does not read it as a variable.
 fn escape(text: &str) -> String {
     text.replace('$', "$$")
+}
+
+fn unescape(text: &str) -> String {
+    text.replace("$$", "$")
+}
+
+/// Quotes a word for `sh`.
+fn quote(word: &str) -> String {
+    format!("'{}'", word.replace('\'', "'\\''"))
 }

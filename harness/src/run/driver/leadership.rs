@@ -37,7 +37,8 @@ pub(crate) async fn find(
 pub(crate) async fn follow(driver: &dyn Driver, leader: &Leader, roster: &Roster) -> Infallible {
     leader
         .follow(|node| async move {
-            roster.serving().contains(&leader.nodes[node]) && write(driver, node).await.is_ok()
+            let name = &leader.nodes[node];
+            roster.serving().contains(name) && !roster.is_backend(name) && write(driver, node).await.is_ok()
         })
         .await
 }

@@ -25,9 +25,12 @@ impl Ending {
         let loaded = self.loaded;
         let load = self.load_coverage();
         let faults = self.load.plan.clone().filter(|_| self.load.has_readers);
+        let backends =
+            self.context.spec.target.cluster().map(crate::spec::ClusterFile::backends).unwrap_or_default();
         let step = move || {
             let covered = load.measure(loaded.history, loaded.long());
-            let unread = faults.map(|faults| readers::unread_nodes(&faults, &load.plan, loaded.operations()));
+            let unread = faults
+                .map(|faults| readers::unread_nodes(&faults, &load.plan, loaded.operations(), &backends));
             loaded.recording.verify().map(|()| (covered, unread.unwrap_or_default()))
         };
 

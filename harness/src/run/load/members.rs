@@ -1,7 +1,7 @@
 //! Keeps the load on the nodes that are members now.
 //!
 //! A *spare* is a node that has not joined the cluster yet. The *roster* holds each node's state of membership. A *burst* is
-//! extra operations that are sent to a node as it returns from a fault.
+//! extra operations that are sent to a node as it returns from a fault. A *backend* is a member that takes no requests.
 
 use std::sync::Arc;
 
@@ -14,10 +14,12 @@ use super::Load;
 /// A made-up fault ID under which non-members are registered as unreachable. No plan has this many faults.
 const ABSENCE: FaultId = FaultId::MAX;
 
-/// The indexes of the nodes that do not serve: spares, joining nodes and those that have left.
+/// The indexes of the nodes that do not serve: spares, joining nodes, those that have left, and backends.
 pub(crate) fn absent(roster: &Roster, nodes: &[String]) -> Vec<usize> {
     let serving = roster.serving();
-    (0..nodes.len()).filter(|node| !serving.contains(&nodes[*node])).collect()
+    (0..nodes.len())
+        .filter(|node| !serving.contains(&nodes[*node]) || roster.is_backend(&nodes[*node]))
+        .collect()
 }
 
 /// The indexes of the nodes that serve.

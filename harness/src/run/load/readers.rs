@@ -150,8 +150,14 @@ fn is_reached(reads: &[(u64, u64)], from: u64, to: u64) -> bool {
 }
 
 /// One note that lists the nodes which no read reached during a fault, although clients could reach them. `None` if there are
-/// none, or the history has no reads. `written` is `plan` as stored.
-pub(crate) fn unread_nodes(plan: &Plan, written: &PlanFile, operations: Operations<'_>) -> Option<String> {
+/// none, or the history has no reads. `written` is `plan` as stored. Reads reach `backends` only through other
+/// nodes, so those are left out.
+pub(crate) fn unread_nodes(
+    plan: &Plan,
+    written: &PlanFile,
+    operations: Operations<'_>,
+    backends: &[String],
+) -> Option<String> {
     let mut has_reads = false;
     // A fault that was never healed lasts as long as the load.
     let mut end_ns = 0;
@@ -182,7 +188,7 @@ pub(crate) fn unread_nodes(plan: &Plan, written: &PlanFile, operations: Operatio
             fault.window(end_ns).filter(|(from, to)| to.min(&end_ns).saturating_sub(*from) >= SHORTEST_NS);
         let Some((from, _)) = window.filter(|_| hits_nodes(&fault.fault) && !is_absent) else { continue };
         for node in &fault.targets {
-            if !reached.contains(&(number, node)) {
+            if !reached.contains(&(number, node)) && !backends.contains(node) {
                 unread.entry(node).or_default().push(format!(
                     "{} at {:.1} s",
                     fault.name(),

@@ -7,8 +7,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use growler_nemesis::Roster;
+use growler_nemesis::plan::Outcome;
 use growler_results::internal::nodes::{NodeEvent, ProbeRequest};
 use growler_workloads::workload::{Mode, Service};
+use itertools::Itertools;
 use tokio::task::JoinSet;
 
 use crate::run::Run;
@@ -39,7 +41,8 @@ impl Run {
 
         let nodes = &system.nodes();
         let members = &members::present(roster, nodes);
-        if members.len() < 2 || cluster.health_probes().is_some() {
+        let file = cluster.file();
+        if members.len() < 2 || file.shared_endpoint.is_some() || file.leader_only.is_some() {
             return outcome;
         }
 
@@ -78,16 +81,20 @@ impl Run {
         let mut health =
             HealthChecks::new(system.own_cluster()?.health_probes()?, Arc::clone(driver), nodes.clone());
 
-        let do_followers_serve =
-            route.leader().is_some() && services.iter().any(|service| route.is_owed_by_each_node(*service));
-        if do_followers_serve {
-            return Some(health);
+        let do_requests_show_health = services.iter().any(|service| route.is_owed_by_each_node(*service));
+        if !do_requests_show_health {
+            let shared = self.spec.target.cluster().and_then(|file| file.shared_endpoint.as_ref());
+            let is_owed = route.leader().is_none() && !shared.is_some_and(|shared| shared.leads_to_leader);
+            // A fallback applies to backends too, so it must work on them.
+            let members = roster.serving();
+            let members = nodes.iter().positions(|node| members.contains(node)).collect_vec();
+            health.choose_fallbacks(&members, services, is_owed).await;
         }
 
-        let shared = self.spec.target.cluster().and_then(|file| file.shared_endpoint.as_ref());
-        let is_owed = route.leader().is_none() && !shared.is_some_and(|shared| shared.leads_to_leader);
-        health.choose_fallbacks(&members::present(roster, &nodes), services, is_owed).await;
         for (index, node) in nodes.into_iter().enumerate() {
+            if do_requests_show_health && !roster.is_backend(&node) {
+                continue;
+            }
             if !health.covers(index) {
                 self.node_log.append(NodeEvent::HealthUnchecked { node });
             } else if health.request(index) == ProbeRequest::Liveness {
@@ -97,10 +104,16 @@ impl Run {
         Some(health)
     }
 
-    /// Runs the load, and tracks the leader, if there is one, until the tear-down can begin.
+    /// Runs the load, and notes what it leaves untested.
     pub(super) async fn load_along_route(&mut self, scene: &Scene<'_>) -> anyhow::Result<()> {
         self.note_unchecked();
+        let outcome = self.load_with_leader(scene).await;
+        self.note_untargeted_services(scene.system).await;
+        outcome
+    }
 
+    /// Runs the load, and tracks the leader, if there is one, until the tear-down can begin.
+    async fn load_with_leader(&mut self, scene: &Scene<'_>) -> anyhow::Result<()> {
         // A watch follows its leader by itself.
         let Some(leader) = scene.probes.route.leader().filter(|_| self.window.is_none()) else {
             return self.under_load(scene).await;
@@ -126,6 +139,34 @@ impl Run {
         outcome
     }
 
+    /// Names the running services of a stack that no fault has targeted, since a pass says nothing about the data that they hold.
+    async fn note_untargeted_services(&mut self, system: &System) {
+        let Some(cluster) = system.own_cluster() else { return };
+        let mut services = tokio::select! {
+            biased;
+            () = self.interrupt.wait() => return,
+            services = cluster.running_services() => services,
+        };
+        let faults = self.notes.plan.iter().flat_map(|plan| &plan.faults);
+        for target in
+            faults.filter(|fault| fault.outcome == Some(Outcome::Installed)).flat_map(|fault| &fault.targets)
+        {
+            services.remove(target);
+        }
+
+        let (nodes, others): (Vec<_>, Vec<_>) =
+            services.iter().partition(|name| cluster.file().nodes.contains_key(*name));
+        if !others.is_empty() {
+            self.notes.warnings.push(format!(
+                "services that are not nodes got no fault: {}; if one holds data, add it as a node with `clients = false`",
+                others.iter().join(", ")
+            ));
+        }
+        if !nodes.is_empty() {
+            self.notes.warnings.push(format!("no fault targeted {}", nodes.iter().join(", ")));
+        }
+    }
+
     /// Records warnings about what the run cannot check: because the cluster has one shared endpoint, or because killed
     /// containers keep their unsynced writes.
     fn note_unchecked(&mut self) {
@@ -145,10 +186,13 @@ impl Run {
         }
         if file.hides_replicas() {
             self.node_log.append(NodeEvent::ReplicasHidden);
-        } else if file.shared_endpoint.is_some() && Mode::of(&self.spec.promise) == Mode::Eventual {
-            self.notes.warnings.push(
-                "convergence was checked only for the replicas that the cluster's endpoint chose".to_owned(),
-            );
+        } else if Mode::of(&self.spec.promise) == Mode::Eventual {
+            let warning = match file.shared_endpoint {
+                Some(_) => "convergence was checked only for the replicas that the cluster's endpoint chose",
+                None if file.backends().is_empty() => return,
+                None => "convergence was checked only through the nodes that take requests",
+            };
+            self.notes.warnings.push(warning.to_owned());
         }
     }
 }

@@ -10,8 +10,10 @@ use std::net::Ipv4Addr;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use anyhow::ensure;
+
 use super::agent::AgentKeys;
-use super::{ClusterFile, Node, Variables};
+use super::{ClusterFile, Node, Variables, Written};
 
 /// The default `lease` with `compose`. Nobody else depends on the stack, so it need only outlast the stalls of a busy machine.
 pub(super) const LEASE: Duration = Duration::from_secs(60);
@@ -22,14 +24,17 @@ const PID: &str = "docker container inspect --format {% raw %}'{{.State.Pid}}'{%
 /// nothing until the engine has noticed that.
 const START: &str = "docker wait {{ container }} && docker start {{ container }}";
 /// The command template that streams a container's log across restarts. `docker logs` ends with its container, so it runs once
-/// now, and once for each later start. Names are compared because the event filter also matches longer ones.
+/// now, and once for each later start. It continues from the last exit, because before Docker 27 a start is recorded only after the
+/// first lines. Names are compared because the event filter also matches longer ones.
 const LOGS: &str = "{
-  echo {{ container }}
-  docker events --filter container={{ container }} --filter event=start --format {% raw %}'{{.Actor.Attributes.name}}'{% endraw %}
-} | while read -r name; do
+  echo {{ container }} die $(docker container inspect \\
+    --format {% raw %}'{{if .State.Running}}{{.State.FinishedAt}}{{end}}'{% endraw %} {{ container }})
+  echo {{ container }} start
+  docker events --filter container={{ container }} --filter event=start --filter event=die \\
+    --format {% raw %}'{{.Actor.Attributes.name}} {{.Action}} {{.Time}}.{{slice (printf \"%019d\" .TimeNano) 10}}'{% endraw %}
+} | while read -r name action time; do
   [ \"$name\" = {{ container }} ] || continue
-  started=$(docker container inspect --format {% raw %}'{{.State.StartedAt}}'{% endraw %} {{ container }})
-  docker logs --follow --since \"$started\" {{ container }}
+  if [ \"$action\" = die ]; then exited=$time; else docker logs --follow --since \"${exited:-0}\" {{ container }}; fi
 done";
 
 /// The compose file whose services the nodes are.
@@ -38,12 +43,30 @@ pub(crate) struct ComposeFile {
     pub(crate) path: PathBuf,
     /// The services that do not start with the others. They stay here in a run that has dropped its spare nodes.
     pub(crate) spares: Vec<String>,
+    /// Whether the services may connect to anything outside the copy.
+    pub(crate) allows_outside: bool,
 }
 
-impl ComposeFile {
-    pub(super) fn new(cluster_file: &Path, name: &Path, nodes: &BTreeMap<String, Node>) -> Self {
-        let spares = nodes.iter().filter(|(_, node)| node.is_spare).map(|(name, _)| name.clone());
-        Self { path: cluster_file.with_file_name("").join(name), spares: spares.collect() }
+impl Written {
+    /// The file's `compose` with its settings, if it has one. `path` is that of the cluster file.
+    pub(super) fn compose_file(
+        &self,
+        path: &Path,
+        nodes: &BTreeMap<String, Node>,
+    ) -> anyhow::Result<Option<ComposeFile>> {
+        let Some(name) = &self.compose else {
+            ensure!(
+                self.outside_connections.is_none(),
+                "{}: `outside-connections` needs `compose`",
+                path.display()
+            );
+            return Ok(None);
+        };
+        Ok(Some(ComposeFile {
+            path: path.with_file_name("").join(name),
+            spares: nodes.iter().filter(|(_, node)| node.is_spare).map(|(name, _)| name.clone()).collect(),
+            allows_outside: self.outside_connections == Some(true),
+        }))
     }
 }
 

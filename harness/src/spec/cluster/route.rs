@@ -8,23 +8,26 @@
 //! their nodes' names, `--min-availability` and `convergence` count by those, and the endpoint shows the state of a
 //! node without `status` or an agent.
 //!
+//! A *backend* is a node with `clients = false`, such as a store behind a gateway. It gets faults and health probes, but no
+//! requests.
+//!
 //! A node that commands kill or pause also needs `status` or its own `endpoint`. With `leader-only`, `api` and
 //! `api-concurrent` need `--faults none`.
 //!
 //! To follow a client's route, read this module, `route/leader.rs`, `load/routing.rs`, `load/followers.rs`;
 //! `cluster/health.rs` probes each node.
 
-use std::collections::BTreeSet;
 use std::net::SocketAddr;
 
 use anyhow::ensure;
 use growler_nemesis::network::switch::SwitchNetwork;
 use growler_workloads::internal::{TableKind, table_kind};
 use growler_workloads::workload::Description;
+use itertools::Itertools;
 use serde::Deserialize;
 
 use super::template_context::names_node;
-use super::{CLIENT, ClusterFile, Lifecycle, Member, Text, Variables, Written};
+use super::{CLIENT, ClusterFile, Lifecycle, Member, Node, Text, Variables, Written};
 use crate::mechanism::Mechanism;
 
 /// The value of `leader-only`: whether only the leader serves all requests, or only writes.
@@ -92,6 +95,10 @@ impl ClusterFile {
     pub(super) fn settle_endpoints(&mut self) -> anyhow::Result<()> {
         self.shared_endpoint = self.shared_endpoint.take().or_else(|| self.common_endpoint());
         let Some(SharedEndpoint { template, leads_to_leader, .. }) = self.shared_endpoint.clone() else {
+            ensure!(
+                self.entry().is_some(),
+                "clients need a node without `clients = false`, or a top-level `endpoint`"
+            );
             return Ok(());
         };
         if leads_to_leader {
@@ -119,17 +126,37 @@ impl ClusterFile {
     }
 
     fn common_endpoint(&self) -> Option<SharedEndpoint> {
-        let mut urls = BTreeSet::new();
+        let mut urls = Vec::new();
         for (node, variables) in self.nodes.values().zip(self.distinct_variables()) {
-            urls.insert(variables.fill(&node.endpoint).ok()?);
+            if node.takes_requests {
+                urls.push(variables.fill(&node.endpoint).ok()?);
+            }
         }
 
-        let template = self.nodes.values().next()?.endpoint.clone();
-        (self.nodes.len() > 1 && urls.len() == 1).then_some(SharedEndpoint {
+        let template = self.entry()?.1.endpoint.clone();
+        (urls.len() > 1 && urls.iter().all_equal()).then_some(SharedEndpoint {
             template,
             is_declared: false,
             leads_to_leader: false,
         })
+    }
+
+    /// The first node that takes requests from the start.
+    fn entry(&self) -> Option<(&String, &Node)> {
+        self.nodes.iter().find(|(_, node)| node.takes_requests && !node.is_spare)
+    }
+
+    /// The nodes that clients avoid. Empty with a shared endpoint, since clients then address no node.
+    pub(crate) fn backends(&self) -> Vec<String> {
+        let backends =
+            self.nodes.iter().filter(|(_, node)| !node.takes_requests && self.shared_endpoint.is_none());
+        backends.map(|(name, _)| name.clone()).collect()
+    }
+
+    /// The node whose variables fill in the `client_endpoint` of `node`. Every node has a link for clients. That of a backend is
+    /// not used, and leads to a node that speaks their protocol.
+    pub(crate) fn link_target<'a>(&'a self, node: &'a str) -> &'a str {
+        self.entry().filter(|_| !self.nodes[node].takes_requests).map_or(node, |(name, _)| name)
     }
 
     /// Example variables in which two nodes differ wherever their real variables will, so that endpoints can be compared.
@@ -183,14 +210,17 @@ impl ClusterFile {
                 .is_some_and(|shared| shared.is_declared && !shared.leads_to_leader)
     }
 
-    /// Whether it has `leader-only` or a top-level `endpoint`.
+    /// Whether it has `leader-only`, a top-level `endpoint` or backends.
     pub(crate) fn declares_route(&self) -> bool {
-        self.leader_only.is_some() || self.shared_endpoint.as_ref().is_some_and(|shared| shared.is_declared)
+        self.leader_only.is_some()
+            || !self.backends().is_empty()
+            || self.shared_endpoint.as_ref().is_some_and(|shared| shared.is_declared)
     }
 
     /// The template of the endpoint that leads to this node alone, if it has one. Only such an endpoint shows the node's state.
     pub(crate) fn own_endpoint(&self, node: &str) -> Option<&str> {
-        let endpoint = &self.nodes.get(node)?.endpoint;
+        let node = self.nodes.get(node).filter(|node| node.takes_requests || self.compose.is_none())?;
+        let endpoint = &node.endpoint;
         self.shared_endpoint.as_ref().is_none_or(|shared| shared.template != *endpoint).then_some(endpoint)
     }
 
@@ -204,7 +234,9 @@ impl ClusterFile {
 
     /// The template of the endpoint that this node's clients use: the shared one, if there is one.
     pub(crate) fn client_endpoint(&self, node: &str) -> &str {
-        self.shared_endpoint.as_ref().map_or(&self.nodes[node].endpoint, |shared| &shared.template)
+        self.shared_endpoint
+            .as_ref()
+            .map_or(&self.nodes[self.link_target(node)].endpoint, |shared| &shared.template)
     }
 
     /// The URLs that clients use: the shared endpoint, or else one for each node. Ports that are not chosen yet get example
@@ -214,14 +246,15 @@ impl ClusterFile {
         self.nodes
             .keys()
             .take(count)
-            .filter_map(|node| self.example_url(node, self.client_endpoint(node)))
+            .filter_map(|node| self.example_url(self.link_target(node), self.client_endpoint(node)))
             .collect()
     }
 
-    /// All URLs that growler connects to: `client_urls` and, behind a shared endpoint, the nodes' own, which only probes use.
+    /// All URLs that growler connects to: `client_urls` and, behind a shared endpoint or with backends, the nodes' own, which
+    /// only probes use.
     pub(crate) fn urls(&self) -> Vec<String> {
         let mut urls = self.client_urls();
-        if self.shared_endpoint.is_some() {
+        if self.shared_endpoint.is_some() || !self.backends().is_empty() {
             urls.extend(
                 self.nodes.keys().filter_map(|node| self.example_url(node, self.own_endpoint(node)?)),
             );

@@ -170,6 +170,24 @@ fn an_endpoint_hides_replicas_unless_it_leads_to_the_leader() {
 }
 
 #[test]
+fn a_backend_gets_no_requests_and_is_probed_in_no_protocol() {
+    let nodes = "nodes = { a = { clients = false }, b = {} }";
+    let cases = [
+        ("node = { run = 'x', ports = ['client'] }", &["a"][..], Some("tcp://{{ address.client }}")),
+        ("compose = 'c.yaml'\nnode.ports = { client = 1 }", &["a"], None),
+        ("compose = 'c.yaml'\nendpoint = 'http://b:1'", &[], None),
+    ];
+    for (keys, backends, probed) in cases {
+        let file = parse(&format!("{keys}\n{nodes}")).unwrap();
+        assert_eq!(file.backends(), backends, "{keys}");
+        assert_eq!((file.own_endpoint("a"), file.link_target("a")), (probed, "b"), "{keys}");
+    }
+
+    let error = parse("compose = 'c.yaml'\nnodes.a.clients = false").unwrap_err();
+    assert!(format!("{error:#}").contains("clients need a node without"), "{error:#}");
+}
+
+#[test]
 fn a_workload_must_suit_the_route() {
     const LED: &str = "leader-only = 'writes'\nnode.endpoint = 'http://{{ node }}'";
     let cases = [

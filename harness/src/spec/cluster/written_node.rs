@@ -51,6 +51,7 @@ pub(super) struct WrittenNode {
     zone: Option<String>,
     cell: Option<String>,
     spare: Option<bool>,
+    clients: Option<bool>,
     upgrade: Option<Spanned<String>>,
     #[serde(default)]
     env: BTreeMap<String, String>,
@@ -59,6 +60,10 @@ pub(super) struct WrittenNode {
 impl WrittenNode {
     pub(super) fn has_fixed_ports(&self) -> bool {
         matches!(self.ports, Some(WrittenPorts::Fixed(_)))
+    }
+
+    fn takes_requests(&self) -> bool {
+        self.clients != Some(false)
     }
 
     pub(super) fn ports(&self) -> Ports {
@@ -103,6 +108,7 @@ impl WrittenNode {
             zone: self.zone.or(all.zone),
             cell: self.cell.or(all.cell),
             spare: self.spare.or(all.spare),
+            clients: self.clients.or(all.clients),
             upgrade: self.upgrade.or(all.upgrade),
             env,
         }
@@ -213,7 +219,8 @@ impl WrittenNode {
                 "{at}: the node {node} is a service of `compose`, which growler controls itself: remove `{key}`"
             );
         }
-        if !self.has_fixed_ports() && (self.ports.is_some() || self.endpoint.is_none()) {
+        let needs_port = self.endpoint.is_none() && self.takes_requests();
+        if !self.has_fixed_ports() && (self.ports.is_some() || needs_port) {
             bail!(
                 "{at}: the node {node} needs its port inside the container, as in `ports = {{ client = 8000 }}`"
             );
@@ -234,10 +241,14 @@ impl WrittenNode {
             None => self.lifecycle(text, at, variables)?,
         };
         let is_ours = is_service || matches!(lifecycle, Lifecycle::Process(_));
+        let takes_requests = self.takes_requests();
         let endpoint = match of("endpoint", self.endpoint)? {
+            // Nothing connects to it: its agent sees whether it listens.
+            _ if is_service && !takes_requests => "tcp://{{ ip }}".to_owned(),
             Some(endpoint) => endpoint,
             None if is_ours && variables.own.address.contains_key(CLIENT) => {
-                format!("http://{{{{ address.{CLIENT} }}}}")
+                let scheme = if takes_requests { "http" } else { "tcp" };
+                format!("{scheme}://{{{{ address.{CLIENT} }}}}")
             }
             None => bail!("{at}: the node {node} has no `endpoint` for clients"),
         };
@@ -259,6 +270,7 @@ impl WrittenNode {
             zone: self.zone,
             cell: self.cell,
             is_spare: self.spare.unwrap_or(false),
+            takes_requests,
             upgrade,
             shutdown_signal: self.shutdown_signal.unwrap_or(Signal::SIGTERM),
             shutdown_timeout: self.shutdown_timeout,

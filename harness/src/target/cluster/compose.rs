@@ -3,6 +3,7 @@
 //! The *stack* is a throw-away copy of the user's Compose project. An *agent* is a growler process that injects one node's
 //! faults.
 
+use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -15,6 +16,12 @@ impl OwnCluster {
     /// The full IDs of the stack's containers. `None` without a stack.
     pub(crate) fn container_ids(&self) -> Option<&[String]> {
         self.nodes.stack.as_ref()?.container_ids()
+    }
+
+    /// The stack's services that run now. Empty without a stack.
+    pub(crate) async fn running_services(&self) -> BTreeSet<String> {
+        let Some(stack) = &self.nodes.stack else { return BTreeSet::new() };
+        stack.running_services().await
     }
 }
 

@@ -198,11 +198,11 @@ impl HealthProbes {
 }
 
 impl OwnCluster {
-    /// The probes of the nodes' own health, if clients use one shared endpoint or only the leader. Otherwise `None`, because
+    /// The probes of the nodes' own health, if clients use one shared endpoint or only some nodes. Otherwise `None`, because
     /// every node then serves requests, which shows its health better.
     pub(crate) fn health_probes(&self) -> Option<HealthProbes> {
         let file = self.file();
-        let is_needed = file.shared_endpoint.is_some() || file.leader_only.is_some();
+        let is_needed = file.shared_endpoint.is_some() || file.declares_route();
         is_needed.then(|| HealthProbes(Arc::clone(&self.nodes)))
     }
 
@@ -232,10 +232,10 @@ impl OwnCluster {
         join_all(self.file().nodes.keys().map(|node| probes.await_health(node))).await
     }
 
-    /// For nodes with agents behind a shared endpoint, records the ports on which each listens and whether it is down, as the
+    /// For nodes with agents and health probes, records the ports on which each listens and whether it is down, as the
     /// baseline of later health checks. Call it before the first fault.
     pub(crate) async fn note_listeners(&self) {
-        if let Some(agents) = self.nodes.agents.get().filter(|_| self.file().shared_endpoint.is_some()) {
+        if let Some(agents) = self.nodes.agents.get().filter(|_| self.health_probes().is_some()) {
             agents.note_listeners().await;
             agents.report_states(&self.nodes.runner);
         }

@@ -101,8 +101,10 @@ pub(super) fn client_endpoints(
     node_variables: &BTreeMap<NodeName, Variables>,
 ) -> anyhow::Result<Vec<(NodeName, String)>> {
     node_variables
-        .iter()
-        .map(|(name, variables)| Ok((name.clone(), variables.fill(file.client_endpoint(name))?)))
+        .keys()
+        .map(|name| {
+            Ok((name.clone(), node_variables[file.link_target(name)].fill(file.client_endpoint(name))?))
+        })
         .collect()
 }
 

@@ -26,9 +26,8 @@ impl OwnCluster {
     /// file with `compose`, it instead removes all Compose stacks that killed runs have left.
     pub(crate) async fn mend(file: &Arc<ClusterFile>) -> anyhow::Result<HealReport> {
         if file.compose.is_some() {
-            let removed = remove_abandoned().await?;
-            let healed = removed.iter().map(|name| format!("removed the stack {name}")).collect();
-            return Ok(HealReport { healed, ..HealReport::default() });
+            let leftovers = remove_abandoned().await?;
+            return Ok(HealReport { healed: leftovers.removed, unhealed: leftovers.remaining });
         }
 
         let scratch = Scratch::create().context("cannot create a scratch directory for command output")?;

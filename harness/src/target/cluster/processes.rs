@@ -24,6 +24,10 @@ impl Nodes {
         if is_restart {
             self.runner.starts(self.variables(node)?);
         }
+        if let Some(stack) = &self.stack {
+            let redacted = |e| self.file.vars.secrets().redact_output(&format!("{e:#}"));
+            stack.start_spare(node).await.map_err(|e| error("start", node, &redacted(e)))?;
+        }
         agents.start(&self.runner, &self.current_variables(node)?).await?;
 
         match self.ready(node).await {

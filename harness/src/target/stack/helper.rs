@@ -4,7 +4,7 @@
 //! the faults of one of its nodes.
 //!
 //! Its image is empty, and it mounts the host's programs read-only, so it needs no registry. It runs until growler's pipe to it
-//! closes. A helper that has exited therefore marks the stack of a killed run.
+//! closes. A stack without a running helper is therefore that of a killed run.
 
 use std::path::{Path, PathBuf};
 
@@ -110,6 +110,23 @@ impl Helper {
     pub(super) fn path_of_copy(&self, index: usize) -> PathBuf {
         self.copies.join(index.to_string())
     }
+
+    /// Writes a file in the helper's container.
+    pub(super) async fn write(&self, path: &str, text: String) -> anyhow::Result<()> {
+        let command =
+            docker("exec --interactive").args([&helper_name(&self.project), "sh", "-c", "cat >$0", path]);
+        command.input(text.into_bytes()).run().await.map(drop)
+    }
+}
+
+/// Runs a script with one argument and the right to change the host's firewall. It needs only the helper's image, so it also works
+/// for the stack of a killed run.
+pub(super) async fn run_in_host_network(project: &str, script: &str, argument: &str) -> anyhow::Result<()> {
+    let command = docker("run --rm --pull=never --network=host --userns=host --cap-add=NET_ADMIN")
+        .args(["--security-opt=label=disable".to_owned(), format!("--env=PATH={PATH}")])
+        .args([format!("--label={LABEL}={project}")].into_iter().chain(host_mounts()))
+        .args([&helper_name(project), "sh", "-c", script, "sh", argument]);
+    command.run().await.map(drop)
 }
 
 async fn await_first_line(client: &mut DaemonStarter) -> anyhow::Result<()> {

@@ -1,47 +1,47 @@
-//! Rewrites a Compose project into a copy that shares no container, volume, port or image tag with the original. What cannot be
-//! isolated is refused. [`super::networks`] and [`super::binds`] do the parts that need the engine.
+//! Rewrites a Compose project into a copy that shares no container, volume, port or image tag with the original. [`super::keys`]
+//! refuses what cannot be isolated. [`super::networks`] and [`super::binds`] do the parts that need the engine.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::{Context, bail, ensure};
 use itertools::Itertools;
 use serde_json::{Value, json};
 
-use super::{LABEL, entries_mut, services};
+use super::images::Builds;
+use super::{LABEL, entries_mut, keys, services};
 use crate::spec::container_name;
 
-/// The keys of a service that the copy drops. Labels would tell the user's own proxies and watchers to act on the copy, and a
-/// logging driver could send its logs elsewhere.
-const DROPPED: [&str; 6] = ["ports", "restart", "labels", "label_file", "logging", "profiles"];
-
-pub(super) fn isolate(project: &mut Value, name: &str, nodes: &[&str]) -> anyhow::Result<()> {
+/// Rewrites `project` into the copy called `name`, and returns the images that it must build.
+pub(super) fn isolate(project: &mut Value, name: &str, nodes: &[&str]) -> anyhow::Result<Builds> {
+    keys::apply(project)?;
     for node in nodes {
         check_node(project, node)?;
     }
-    for (service, settings) in services(project) {
-        if let Some(what) = shared_resource(settings) {
-            bail!("the service {service} has {what}, which a copy of the stack cannot have to itself");
+    check_static_addresses(project)?;
+
+    let builds = Builds::rename(project, name);
+    replace_volumes(project, name)?;
+    leave_default_bridge(project);
+    keep_host_names(project);
+
+    project["name"] = json!(name);
+    let active: BTreeSet<String> = services(project).map(|(service, _)| service.clone()).collect();
+    for (service, settings) in entries_mut(project, "services") {
+        // Compose lists an optional dependency whose profile is off, but not that service itself.
+        if let Some(needed) = settings.get_mut("depends_on").and_then(Value::as_object_mut) {
+            needed.retain(|other, _| active.contains(other));
+        }
+        settings["labels"] = json!({ LABEL: name });
+        // Another driver could send the logs elsewhere, or be one that `docker logs` cannot read.
+        settings["logging"] = json!({ "driver": "json-file" });
+        if is_single(settings) {
+            settings["container_name"] = json!(container_name(name, service));
         }
     }
-
-    let original = project["name"].as_str().unwrap_or_default().to_owned();
-    project["name"] = json!(name);
-    if project["networks"]["default"].is_null()
-        && services(project).any(|(_, one)| one["network_mode"] == "bridge")
-    {
-        project["networks"]["default"] = json!({});
-    }
-    replace_volumes(project, name)?;
-    rename_built_images(project, name);
-    for (service, settings) in entries_mut(project, "services") {
-        keep_host_names(settings, &container_name(&original, &format!("{service}-1")));
-        detach_service(settings, name, service);
-    }
-    Ok(())
+    Ok(builds)
 }
 
-/// Checks that `node` is a service with one container, and that any `network_mode` is `bridge` or `host`. The latter is rejected
-/// later, by `shared_resource`.
+/// Checks that `node` is a service with one container and a network of its own.
 fn check_node(project: &Value, node: &str) -> anyhow::Result<()> {
     let settings = project["services"].get(node).with_context(|| {
         let known = services(project).map(|(name, _)| name).join(", ");
@@ -50,7 +50,7 @@ fn check_node(project: &Value, node: &str) -> anyhow::Result<()> {
 
     ensure!(is_single(settings), "the node {node} has replicas; give each node a service of its own");
     match settings["network_mode"].as_str() {
-        None | Some("bridge" | "host") => Ok(()),
+        None | Some("bridge") => Ok(()),
         Some(mode) => bail!("the node {node} has `network_mode: {mode}`, but needs a network of its own"),
     }
 }
@@ -62,31 +62,21 @@ pub(super) fn is_single(service: &Value) -> bool {
         .all(|count| count.as_u64().is_none_or(|count| count == 1))
 }
 
-/// The first setting through which a service reaches the host or containers outside the project, quoted for an error message.
-/// `None` if it has none.
-fn shared_resource(service: &Value) -> Option<String> {
-    let is_foreign = |mode: &str| mode == "host" || mode.starts_with("container:");
-    for key in ["network_mode", "pid", "ipc"] {
-        if let Some(mode) = service[key].as_str().filter(|mode| is_foreign(mode)) {
-            return Some(format!("`{key}: {mode}`"));
+/// Fails for a static address in a network whose subnet the file does not give, such as an external one. The copy cannot have
+/// that subnet while the user's network exists, and the services' commands and files may hold the address.
+fn check_static_addresses(project: &Value) -> anyhow::Result<()> {
+    for (service, settings) in services(project) {
+        for (network, attachment) in settings["networks"].as_object().into_iter().flatten() {
+            let key = ["ipv4_address", "ipv6_address"].into_iter().find(|key| attachment[key].is_string());
+            if let Some(key) = key.filter(|_| project["networks"][network]["ipam"]["config"][0].is_null()) {
+                bail!(
+                    "`services.{service}.networks.{network}.{key}` is in a subnet that growler's copy of the stack cannot \
+                     have: remove it, or give the network {network} a free subnet under `ipam` instead of `external`"
+                );
+            }
         }
     }
-
-    let mut donors = service["volumes_from"].as_array().into_iter().flatten().filter_map(Value::as_str);
-    if let Some(donor) = donors.find(|donor| donor.starts_with("container:")) {
-        return Some(format!("`volumes_from: {donor}`"));
-    }
-    // The original stack may listen on the host's ports.
-    if service["extra_hosts"].to_string().contains("host-gateway") {
-        return Some("`host-gateway` in `extra_hosts`".to_owned());
-    }
-
-    let is_set =
-        |key: &&str| service.get(*key).is_some_and(|value| *value != json!([]) && *value != json!(false));
-    ["devices", "privileged", "external_links", "use_api_socket", "provider"]
-        .into_iter()
-        .find(is_set)
-        .map(|key| format!("`{key}`"))
+    Ok(())
 }
 
 /// Gives the copy, whose project is called `name`, new empty volumes, also in place of external ones. A volume that stands for a
@@ -95,25 +85,30 @@ fn replace_volumes(project: &mut Value, name: &str) -> anyhow::Result<()> {
     let mut directories = BTreeMap::new();
     for (volume, settings) in entries_mut(project, "volumes") {
         let options = &settings["driver_opts"];
-        let is_local = settings["driver"].as_str().is_none_or(|driver| driver == "local");
-        let is_bind =
-            options["o"].as_str().is_some_and(|flags| flags.split(',').any(|flag| flag.ends_with("bind")));
+        let flags = options["o"].as_str().unwrap_or_default().split(',').collect_vec();
 
         let mut own = json!({ "name": format!("{name}_{volume}"), "labels": { LABEL: name } });
-        if is_local && is_bind {
-            directories.insert(volume.clone(), options["device"].clone());
-        } else if is_local && options["type"] == "tmpfs" {
-            own["driver_opts"] = options.clone();
-        } else if !is_local || options.get("device").is_some() {
-            bail!("the volume {volume} is on other storage, which a copy of the stack cannot have to itself");
+        match options["device"].as_str() {
+            Some(directory) if flags.iter().any(|flag| flag.ends_with("bind")) => {
+                directories.insert(volume.clone(), (directory.to_owned(), flags.contains(&"ro")));
+            }
+            _ if options["type"] == "tmpfs" => own["driver_opts"] = options.clone(),
+            Some(_) => bail!(
+                "`volumes.{volume}.driver_opts.device` would reach outside growler's copy of the stack: use a plain volume"
+            ),
+            None => (),
         }
         *settings = own;
     }
 
     for mount in mounts_mut(project).filter(|mount| mount["type"] == "volume") {
-        if let Some(directory) = mount["source"].as_str().and_then(|volume| directories.get(volume)) {
-            let is_read_only = mount["read_only"] == true;
-            *mount = json!({ "type": "bind", "source": directory, "target": mount["target"], "read_only": is_read_only });
+        if let Some((directory, is_read_only)) =
+            mount["source"].as_str().and_then(|name| directories.get(name))
+        {
+            let source =
+                [directory.as_str()].into_iter().chain(mount["volume"]["subpath"].as_str()).join("/");
+            let is_read_only = *is_read_only || mount["read_only"] == true;
+            *mount = json!({ "type": "bind", "source": source, "target": mount["target"], "read_only": is_read_only });
         }
     }
     Ok(())
@@ -126,70 +121,40 @@ pub(super) fn mounts_mut(project: &mut Value) -> impl Iterator<Item = &mut Value
     lists.flatten()
 }
 
-/// Gives the images that the project builds new tags that begin with `name`, the copy's project name. The copy then builds them
-/// anew from the current source, and leaves the user's tags alone.
-fn rename_built_images(project: &mut Value, name: &str) {
-    let mut renamed = BTreeMap::new();
-    for (index, (_, service)) in entries_mut(project, "services").enumerate() {
-        let Some(build) = service.get_mut("build").and_then(Value::as_object_mut) else { continue };
-        build.remove("tags");
-        build.remove("cache_to");
-
-        let tag = format!("{name}-image-{index}");
-        if let Some(original) = service["image"].as_str() {
-            renamed.insert(original.to_owned(), tag.clone());
+/// Moves services from Docker's default bridge, which other containers share, to the project's default network.
+fn leave_default_bridge(project: &mut Value) {
+    let mut is_needed = false;
+    for service in entries_mut(project, "services").filter_map(|(_, service)| service.as_object_mut()) {
+        if service.get("network_mode").is_some_and(|mode| mode == "bridge") {
+            service.remove("network_mode");
+            service.insert("networks".to_owned(), json!({ "default": null }));
+            is_needed = true;
         }
-        service["image"] = json!(tag);
-        service["pull_policy"] = json!("never");
     }
-
-    // A service may use the image that another one builds.
-    for (_, service) in entries_mut(project, "services") {
-        if let Some(tag) = service["image"].as_str().and_then(|image| renamed.get(image)) {
-            service["image"] = json!(tag);
-            service["pull_policy"] = json!("never");
-        }
+    if is_needed && project["networks"]["default"].is_null() {
+        project["networks"]["default"] = json!({});
     }
 }
 
-/// Adds the name of the service's original container as a network alias, since peers may use it. That name is `default_name`
-/// unless the file sets one. It also moves a service from Docker's default bridge to the project's default network.
-fn keep_host_names(service: &mut Value, default_name: &str) {
-    // Docker's default bridge is shared with other containers, and has no fixed addresses.
-    if service["network_mode"] == "bridge" {
-        service["networks"] = json!({ "default": null });
-        remove(service, "network_mode");
-    }
+/// Adds as aliases the host names that a service loses with the names of its container and networks. Docker resolves the name of
+/// a container, and also `NAME.NETWORK` for each of its names.
+fn keep_host_names(project: &mut Value) {
+    let (stack, networks) =
+        (project["name"].as_str().unwrap_or_default().to_owned(), project["networks"].clone());
+    for (service, settings) in entries_mut(project, "services") {
+        let text = |key: &str| settings[key].as_str().map(str::to_owned);
+        let container =
+            text("container_name").unwrap_or_else(|| container_name(&stack, &format!("{service}-1")));
+        let implied = [service.clone()].into_iter().chain(text("hostname")).collect_vec();
 
-    let name = json!(service["container_name"].as_str().unwrap_or(default_name));
-    for (_, attachment) in entries_mut(service, "networks") {
-        let mut aliases = attachment["aliases"].as_array().cloned().unwrap_or_default();
-        if !aliases.contains(&name) {
-            aliases.push(name.clone());
+        for (network, attachment) in entries_mut(settings, "networks") {
+            let written = attachment["aliases"].as_array().into_iter().flatten().filter_map(Value::as_str);
+            let plain = written.chain([container.as_str()]).map(str::to_owned).collect_vec();
+            let domain = networks[network]["name"].as_str();
+            let qualified =
+                plain.iter().chain(&implied).filter_map(|name| Some(format!("{name}.{}", domain?)));
+            attachment["aliases"] = plain.iter().cloned().chain(qualified).unique().collect();
         }
-        attachment["aliases"] = json!(aliases);
-    }
-}
-
-fn detach_service(settings: &mut Value, project: &str, service: &str) {
-    for key in DROPPED {
-        remove(settings, key);
-    }
-    if let Some(deploy) = settings.get_mut("deploy") {
-        remove(deploy, "restart_policy");
-    }
-
-    settings["labels"] = json!({ LABEL: project });
-    // The engine's default driver may be one that `docker logs` cannot read.
-    settings["logging"] = json!({ "driver": "json-file" });
-    if is_single(settings) {
-        settings["container_name"] = json!(container_name(project, service));
-    }
-}
-
-fn remove(object: &mut Value, key: &str) {
-    if let Some(object) = object.as_object_mut() {
-        object.remove(key);
     }
 }
 
@@ -198,34 +163,28 @@ mod tests {
     use super::*;
 
     fn isolated(mut project: Value) -> anyhow::Result<Value> {
-        isolate(&mut project, "copy", &["n1"]).map(|()| project)
+        isolate(&mut project, "copy", &["n1"]).map(|_| project)
     }
 
     #[test]
-    fn what_cannot_be_isolated_is_refused_by_name() {
+    fn what_cannot_be_a_node_or_be_isolated_is_refused_by_name() {
+        let nfs = json!({"data": {"driver_opts": {"type": "nfs", "device": ":/data"}}});
+        let pinned = json!({"networks": {"lan": {"ipv4_address": "10.0.0.2"}}});
         let cases = [
-            (json!({"network_mode": "host"}), "`network_mode: host`"),
-            (json!({"network_mode": "service:other"}), "needs a network of its own"),
-            (json!({"pid": "host"}), "`pid: host`"),
-            (json!({"ipc": "container:db"}), "`ipc: container:db`"),
-            (json!({"volumes_from": ["container:db"]}), "`volumes_from: container:db`"),
-            (json!({"extra_hosts": ["peer=host-gateway"]}), "`host-gateway`"),
-            (json!({"devices": ["/dev/sdb:/dev/sdb"]}), "`devices`"),
-            (json!({"deploy": {"replicas": 3}}), "has replicas"),
+            (json!({"services": {"n1": {"network_mode": "host"}}}), "`services.n1.network_mode: host`"),
+            (json!({"services": {"n1": {"network_mode": "service:other"}}}), "needs a network of its own"),
+            (json!({"services": {"n1": {"deploy": {"replicas": 3}}}}), "has replicas"),
+            (json!({"services": {"db": {}}}), "the services are db"),
+            (json!({"services": {"n1": {}}, "volumes": nfs}), "`volumes.data.driver_opts.device`"),
+            (
+                json!({"services": {"n1": pinned}, "networks": {"lan": {"external": true}}}),
+                "`services.n1.networks.lan.ipv4_address`",
+            ),
         ];
-        for (service, expected) in cases {
-            let error = isolated(json!({"services": {"n1": service}})).unwrap_err().to_string();
+        for (project, expected) in cases {
+            let error = isolated(project).unwrap_err().to_string();
             assert!(error.contains(expected), "{error}");
         }
-
-        let on_nfs = json!({"services": {"n1": {}}, "volumes": {"data": {"driver_opts": {"type": "nfs", "device": ":/data"}}}});
-        assert!(isolated(on_nfs).unwrap_err().to_string().contains("the volume data"));
-        assert!(
-            isolated(json!({"services": {"db": {}}}))
-                .unwrap_err()
-                .to_string()
-                .ends_with("the services are db")
-        );
     }
 
     #[test]
@@ -235,11 +194,12 @@ mod tests {
             "services": {
                 "n1": {
                     "build": {"context": "/source", "tags": ["db:1"]}, "image": "db", "container_name": "first",
-                    "restart": "always", "ports": [{"target": 8000, "published": "8000"}], "networks": {"default": null},
-                    "volumes": [{"type": "volume", "source": "disk", "target": "/disk"}],
+                    "restart": "always", "ports": [{"target": 8000, "published": "8000"}], "networks": {"back": null},
+                    "volumes": [{"type": "volume", "source": "disk", "target": "/disk", "volume": {"subpath": "n1"}}],
                 },
-                "n2": {"image": "db", "network_mode": "bridge"},
+                "n2": {"image": "db", "network_mode": "bridge", "depends_on": {"n1": {}, "off": {"required": false}}},
             },
+            "networks": {"back": {"name": "dbnet"}},
             "volumes": {
                 "data": {"name": "precious", "external": true},
                 "disk": {"driver_opts": {"type": "none", "o": "bind", "device": "/srv/disk"}},
@@ -251,11 +211,13 @@ mod tests {
         assert_eq!([&n1["image"], &n2["image"]], ["copy-image-0"; 2]);
         assert_eq!(n1["container_name"], "copy-n1");
         assert!(n1["restart"].is_null() && n1["ports"].is_null() && n1["build"]["tags"].is_null());
-        assert_eq!(n1["networks"]["default"]["aliases"], json!(["first"]));
+        assert_eq!(n1["networks"]["back"]["aliases"], json!(["first", "first.dbnet", "n1.dbnet"]));
         assert_eq!(n2["networks"]["default"]["aliases"], json!(["mine-n2-1"]));
+        assert!(n2["network_mode"].is_null() && copy["networks"]["default"].is_object());
+        assert_eq!(n2["depends_on"], json!({"n1": {}}));
         assert_eq!(
             n1["volumes"][0],
-            json!({"type": "bind", "source": "/srv/disk", "target": "/disk", "read_only": false})
+            json!({"type": "bind", "source": "/srv/disk/n1", "target": "/disk", "read_only": false})
         );
         assert_eq!(copy["volumes"]["data"], json!({"name": "copy_data", "labels": {LABEL: "copy"}}));
     }

@@ -10,38 +10,49 @@ use anyhow::{Context, ensure};
 use serde_json::{Value, json};
 
 use super::isolation::is_single;
-use super::{LABEL, entries_mut};
+use super::{LABEL, entries_mut, firewall};
 use crate::docker::{Docker, docker};
 
 /// The most attempts to create a network with a free subnet, which a concurrent run may take first.
 const ATTEMPTS: usize = 5;
 
-/// Creates the networks of the copy called `name`, and rewrites `project` to use them with fixed addresses. Returns the address
-/// of each service in its first network.
-pub(super) async fn create(project: &mut Value, name: &str) -> anyhow::Result<BTreeMap<String, Ipv4Addr>> {
+/// The options of a network's driver that the copy keeps. The others concern the host's side of the bridge.
+const DRIVER_OPTIONS: [&str; 2] = ["com.docker.network.driver.mtu", "com.docker.network.bridge.enable_icc"];
+
+/// Creates the networks of the copy called `name`, and rewrites `project` to use them with fixed addresses. Unless it
+/// `allows_outside` connections, they lead nowhere else. Returns the address of each service in its first network.
+pub(super) async fn create(
+    project: &mut Value,
+    name: &str,
+    allows_outside: bool,
+) -> anyhow::Result<BTreeMap<String, Ipv4Addr>> {
+    if !allows_outside {
+        firewall::install(name).await?;
+    }
+
     let mut pools = BTreeMap::new();
-    for (network, settings) in entries_mut(project, "networks") {
+    for (index, (network, settings)) in entries_mut(project, "networks").enumerate() {
         let own_name = format!("{name}_{network}");
-        let pool =
-            create_one(&own_name, name, settings).await.with_context(|| format!("the network {network}"))?;
-        pools.insert(network.clone(), pool);
+        let mut options = kept_options(settings);
+        options.push(format!("--label={LABEL}={name}"));
+        options
+            .push(format!("--opt=com.docker.network.bridge.name={}{index}", firewall::bridge_prefix(name)));
+        options.extend((!allows_outside || settings["internal"] == true).then(|| "--internal".to_owned()));
+
+        let pool = create_one(&own_name, &options, settings).await;
+        pools.insert(network.clone(), pool.with_context(|| format!("the network {network}"))?);
         *settings = json!({ "name": own_name, "external": true });
     }
     pin_addresses(project, pools)
 }
 
-async fn create_one(network: &str, project: &str, settings: &Value) -> anyhow::Result<Pool> {
-    let driver = settings["driver"].as_str().unwrap_or("bridge");
-    ensure!(
-        driver == "bridge",
-        "it has the driver {driver}, but a copy of the stack can only have a bridge to itself"
-    );
-
-    let ranges = settings["ipam"]["config"].as_array().map_or(&[][..], Vec::as_slice);
-    let command = || create_command(network, project, settings, ranges);
-    if ranges.iter().any(|range| Pool::of(range).is_some()) {
+async fn create_one(network: &str, options: &[String], settings: &Value) -> anyhow::Result<Pool> {
+    let command = || docker("network create").args([network]).args(options);
+    if ranges(settings).iter().any(|range| Pool::of(range).is_some()) {
         // The services' commands and files may hold addresses from this subnet, so it cannot be replaced.
-        command().run().await.context("it has a fixed subnet, so no other copy of the stack may be up")?;
+        command().run().await.context(
+            "its `ipam` has a fixed subnet, which only one stack can use at a time; take yours down, or remove the subnet",
+        )?;
     } else {
         create_with_free_subnet(network, command).await?;
     }
@@ -55,17 +66,22 @@ async fn create_one(network: &str, project: &str, settings: &Value) -> anyhow::R
     Ok(pool)
 }
 
-fn create_command(network: &str, project: &str, settings: &Value, ranges: &[Value]) -> Docker {
-    let mut options = vec![format!("--label={LABEL}={project}")];
-    for (key, option) in [("internal", "--internal"), ("enable_ipv6", "--ipv6")] {
-        options.extend((settings[key] == true).then(|| option.to_owned()));
+fn ranges(settings: &Value) -> &[Value] {
+    settings["ipam"]["config"].as_array().map_or(&[], Vec::as_slice)
+}
+
+/// The options of `docker network create` for the settings that the copy keeps.
+fn kept_options(settings: &Value) -> Vec<String> {
+    let mut options = Vec::from_iter((settings["enable_ipv6"] == true).then(|| "--ipv6".to_owned()));
+    for key in DRIVER_OPTIONS {
+        options.extend(settings["driver_opts"][key].as_str().map(|value| format!("--opt={key}={value}")));
     }
-    for range in ranges {
+    for range in ranges(settings) {
         for (key, option) in [("subnet", "--subnet"), ("gateway", "--gateway"), ("ip_range", "--ip-range")] {
             options.extend(range[key].as_str().map(|value| format!("{option}={value}")));
         }
     }
-    docker("network create").args([network]).args(options)
+    options
 }
 
 /// Creates `network` with an explicit free subnet. `command` builds its `docker network create`. Only Docker knows which subnets

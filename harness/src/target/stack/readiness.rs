@@ -12,7 +12,7 @@ use jiff::Timestamp;
 use nix::sys::signal::Signal;
 use serde_json::Value;
 
-use super::list_containers;
+use super::{list_containers, outside_hint, quote};
 use crate::docker::{docker, message};
 use crate::spec::{ClusterFile, Condition};
 use crate::terminal::say;
@@ -32,9 +32,13 @@ impl Container {
         self.0["State"]["Status"].as_str().unwrap_or_default()
     }
 
+    pub(super) fn is_running(&self) -> bool {
+        self.status() == "running"
+    }
+
     /// Whether it runs, and its health check has this status.
     fn has_health(&self, status: &str) -> bool {
-        self.status() == "running" && self.0["State"]["Health"]["Status"] == status
+        self.is_running() && self.0["State"]["Health"]["Status"] == status
     }
 
     fn has_failed(&self) -> bool {
@@ -75,7 +79,7 @@ impl Container {
             _ => return None,
         };
 
-        let quoted = command.iter().map(|word| format!("'{}'", word.replace('\'', "'\\''"))).join(" ");
+        let quoted = command.iter().map(|word| quote(word)).join(" ");
         Some(Condition::Command(format!("docker exec {{{{ container }}}} {{% raw %}}{quoted}{{% endraw %}}")))
     }
 
@@ -118,7 +122,8 @@ pub(super) async fn await_health(project: &str, file: &ClusterFile) -> anyhow::R
         if starting.is_empty() {
             // A service that is no node may be a client or a job that the test does not need.
             for failed in containers.iter().filter(|one| one.has_failed()) {
-                tracing::warn!("the service {} {}", failed.service().unwrap_or_default(), failed.trouble());
+                let service = failed.service().unwrap_or_default();
+                tracing::warn!("the service {service} {}{}", failed.trouble(), outside_hint(file));
             }
             return Ok(containers);
         }

@@ -8,6 +8,7 @@ inventory() {
   docker volume ls --quiet
   docker network ls --format '{{.Name}}'
   docker image ls --format '{{.Repository}}'
+  nft list tables | grep growler || true
   docker exec first cat /data/precious
   docker exec mine-n2-1 cat /data/precious
   docker exec first grep -o '"tables": {}' /data/state.json

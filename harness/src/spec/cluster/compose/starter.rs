@@ -34,50 +34,78 @@ pub(in crate::spec::cluster) fn print_draft(path: &Path) -> anyhow::Error {
 }
 
 fn draft(path: &Path, services: &Map<String, Value>) -> Vec<String> {
-    let nodes = guess_nodes(services);
-    let ports: Vec<u64> = nodes.iter().flat_map(|node| ports(&services[*node])).unique().collect();
-    let port =
-        if ports.contains(&USUAL_PORT) { USUAL_PORT } else { ports.first().copied().unwrap_or(USUAL_PORT) };
-    let remark = match ports.len() {
-        0 => "a guess: the port inside the container on which clients connect".to_owned(),
-        1 => "inside the container".to_owned(),
-        _ => format!(
-            "inside the container; the nodes also have {}",
-            ports.iter().filter(|other| **other != port).join(", ")
-        ),
-    };
-
+    let (nodes, why) = guess_nodes(services);
+    let (port, remark) = guess_port(nodes.iter().flat_map(|node| ports(&services[*node])).unique().collect());
     let mut lines = vec![
         format!("compose = {}", json!(path.to_string_lossy())),
         "# client = \"./my-client\"  # needed unless the nodes speak DynamoDB's protocol".to_owned(),
         String::new(),
         "[node]".to_owned(),
-        format!("ports = {{ client = {port} }}  # {remark}"),
+        format!("# The port inside the container on which clients connect. A guess: {remark}."),
+        format!("ports = {{ client = {port} }}"),
         String::new(),
-        "# Only these services get faults and requests.".to_owned(),
+        format!("# The nodes, which get faults and requests. A guess: {why}."),
     ];
     lines.extend(nodes.iter().map(|node| section(node)));
-    let others = services.keys().filter(|service| !nodes.contains(&service.as_str()));
-    lines.extend(others.map(|service| format!("# {}", section(service))));
+
+    let others = services.iter().filter(|(name, _)| !nodes.contains(&name.as_str()));
+    let (jobs, others): (Vec<_>, Vec<_>) = others.partition(|(name, _)| is_job(services, name));
+    if !others.is_empty() {
+        lines.push(String::new());
+        lines.push(
+            "# These services get no faults. Uncomment each that holds data or decides who leads.".to_owned(),
+        );
+        lines.push("# With `clients = false`, a node gets faults but no requests.".to_owned());
+    }
+    for (name, service) in others {
+        let remark = if has_writable_mount(service) { "  # has a writable volume" } else { "" };
+        lines.extend([format!("# {}{remark}", section(name)), "# clients = false".to_owned()]);
+    }
+    if !jobs.is_empty() {
+        let names = jobs.iter().map(|(name, _)| name).join(", ");
+        lines.extend([
+            String::new(),
+            format!("# These services run only once, and cannot be nodes: {names}."),
+        ]);
+    }
     lines
+}
+
+/// Chooses among the `ports` that the nodes publish or expose, and says why.
+fn guess_port(mut ports: Vec<u64>) -> (u64, String) {
+    let Some(&first) = ports.first() else {
+        return (USUAL_PORT, "the nodes publish none, and DynamoDB's emulators use this one".to_owned());
+    };
+    let (port, why) = match ports.len() {
+        1 => return (first, "the only one that the nodes publish or expose".to_owned()),
+        _ if ports.contains(&USUAL_PORT) => (USUAL_PORT, "DynamoDB's emulators use this one"),
+        _ => (first, "the first that the nodes publish or expose"),
+    };
+    ports.retain(|other| *other != port);
+    (port, format!("{why}; they also have {}", ports.iter().join(", ")))
 }
 
 fn section(service: &str) -> String {
     if service.contains('.') { format!("[nodes.\"{service}\"]") } else { format!("[nodes.{service}]") }
 }
 
-/// Guesses which services are nodes: the largest group whose names differ only in digits and separators, such as `scylla1` and
-/// `scylla2`, else the largest group with one image. Services whose completion others wait for are skipped. Names come first,
-/// since an init service or a client often shares the nodes' image.
-fn guess_nodes(services: &Map<String, Value>) -> Vec<&str> {
-    let is_job = |name: &str| {
-        services
-            .values()
-            .any(|other| other["depends_on"][name]["condition"] == "service_completed_successfully")
-    };
+/// Whether another service waits for this one to complete.
+fn is_job(services: &Map<String, Value>, name: &str) -> bool {
+    services.values().any(|other| other["depends_on"][name]["condition"] == "service_completed_successfully")
+}
+
+fn has_writable_mount(service: &Value) -> bool {
+    let mut mounts = service["volumes"].as_array().into_iter().flatten();
+    mounts.any(|mount| mount["read_only"] != true && mount["type"] != "tmpfs")
+}
+
+/// Guesses which services are nodes, and says why: the largest group whose names differ only in digits and separators, such as
+/// `scylla1` and `scylla2`, else the largest group with one image. Jobs are skipped. Names come first, since an init service or a
+/// client often shares the nodes' image.
+fn guess_nodes(services: &Map<String, Value>) -> (Vec<&str>, &'static str) {
     let largest_group = |key: &dyn Fn(&str) -> String| {
         let mut groups: BTreeMap<String, Vec<&str>> = BTreeMap::new();
-        for name in services.keys().filter(|name| !is_job(name)) {
+        for name in services.keys().filter(|name| !is_job(services, name)) {
             groups.entry(key(name)).or_default().push(name);
         }
         let has_port = |group: &[&str]| group.iter().any(|name| !ports(&services[*name]).is_empty());
@@ -86,9 +114,14 @@ fn guess_nodes(services: &Map<String, Value>) -> Vec<&str> {
 
     let by_name = largest_group(&|name| name.replace(|c: char| c.is_ascii_digit() || "-_.".contains(c), ""));
     if by_name.len() > 1 {
-        return by_name;
+        return (by_name, "the largest group of services whose names differ only in numbers");
     }
-    largest_group(&|name| format!("{} {}", services[name]["image"], services[name]["build"]))
+    let by_image = largest_group(&|name| format!("{} {}", services[name]["image"], services[name]["build"]));
+    let why = match by_image.len() {
+        0 | 1 => "no two services are alike, so the first, preferring one with a port",
+        _ => "the largest group of services with one image",
+    };
+    (by_image, why)
 }
 
 /// The ports inside a service's container that the file publishes or exposes.
@@ -116,7 +149,23 @@ mod tests {
         ];
 
         for (services, nodes) in cases {
-            assert_eq!(guess_nodes(services.as_object().unwrap()).into_iter().sorted().join(" "), nodes);
+            assert_eq!(guess_nodes(services.as_object().unwrap()).0.into_iter().sorted().join(" "), nodes);
+        }
+    }
+
+    #[test]
+    fn a_draft_gives_its_reasons_and_offers_the_other_services() {
+        let sentinel = json!({"image": "redis", "expose": ["26379", "9121"]});
+        let redis = json!({"image": "redis", "volumes": [{"type": "volume", "target": "/data"}]});
+        let services = json!({"primary": redis, "sentinel1": sentinel, "sentinel2": sentinel});
+        let text = draft(Path::new("compose.yaml"), services.as_object().unwrap()).join("\n");
+
+        for expected in [
+            "the first that the nodes publish or expose; they also have 9121.\nports = { client = 26379 }",
+            "differ only in numbers.\n[nodes.sentinel1]\n[nodes.sentinel2]\n",
+            "# [nodes.primary]  # has a writable volume\n# clients = false",
+        ] {
+            assert!(text.contains(expected), "{text}");
         }
     }
 }
