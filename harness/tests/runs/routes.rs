@@ -1,4 +1,4 @@
-//! Clusters with one endpoint, and clusters in which only the leader writes.
+//! Clusters with one endpoint, with nodes that take no requests, or in which only the leader writes.
 
 use std::net::TcpListener;
 use std::path::PathBuf;
@@ -139,4 +139,42 @@ fn final_reads_compare_the_links_to_the_clusters_endpoint() {
         let ran = Ran::new(&cluster, "--promise eventual --recovery 3s");
         assert!(ran.code == code && ran.said.contains(words), "{}", ran.said);
     }
+}
+
+#[test]
+fn the_search_for_the_leader_leaves_out_a_backend() {
+    let nodes = LED.replace("nodes = { ", "nodes = { a = { clients = false }, ");
+    let ran = Ran::new(&format!("leader-only = 'requests'\n{nodes}"), "--time 3s --timeout 20s");
+    assert_eq!(ran.code, 0, "{}", ran.said);
+    assert!(ran.completions().iter().all(|event| event["node"] != "a"));
+}
+
+#[test]
+#[ignore = "long"]
+fn a_backend_gets_faults_and_health_probes_but_no_requests() {
+    let cluster = "node.ports = ['client']
+        nodes.b.run = 'exec {{ growler }} store --nodes 1 --port {{ port.client }} --set partitions=1'
+        [nodes.a]
+        clients = false
+        run = 'exec python3 -m http.server --bind 127.0.0.1 {{ port.client }}'
+        ready = 'true'";
+    let home = tempfile::tempdir().unwrap();
+    let [file, plan, out] = ["cluster.toml", "plan.json", "out"].map(|name| home.path().join(name));
+    let kill = json!({"fault": "kill", "targets": ["a"], "planned": [300_000_000, 600_000_000]});
+    std::fs::write(&file, cluster).unwrap();
+    std::fs::write(&plan, json!({"main_start_ns": 0, "faults": [kill]}).to_string()).unwrap();
+
+    let output =
+        TestRun::new(&out).option("--cluster", file).option("--plan", plan).options("--time 3s").output();
+    assert_eq!(code(output.status), 0, "{}{}", stdout(&output), stderr(&output));
+    let read = |name: &str| std::fs::read_to_string(latest(&out).join(name)).unwrap();
+    assert_eq!(json(&latest(&out).join("plan.json"))["faults"][0]["outcome"], "installed");
+    assert!(!read("history.jsonl").contains(r#""node":"a""#));
+
+    let events = read("node-events.jsonl");
+    let events: Vec<Value> = events.lines().map(|line| serde_json::from_str(line).unwrap()).collect();
+    let probes = events.iter().filter_map(|event| event["probes"].as_array()).flatten();
+    let requests: Vec<_> =
+        probes.filter(|probe| probe["node"] == "a").map(|probe| &probe["request"]).collect();
+    assert!(!requests.is_empty() && requests.iter().all(|request| *request == "health"), "{events:?}");
 }

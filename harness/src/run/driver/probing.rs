@@ -10,9 +10,9 @@ use growler_workloads::workload::{Completion, Invocation, Journal};
 use parking_lot::Mutex;
 
 use crate::run::load::process_ids::Processes;
-use crate::run::load::{completions, invoked};
+use crate::run::load::{completions, invoked, members};
 use crate::run::recording::exchanges::ExchangeRecorder;
-use crate::target::Route;
+use crate::target::{Route, System};
 
 /// Records what one client sends before the load.
 pub(crate) struct Probing {
@@ -20,6 +20,8 @@ pub(crate) struct Probing {
     exchanges: ExchangeRecorder,
     destinations: Vec<String>,
     route: Route,
+    /// The index of the first node that takes requests.
+    home: usize,
     /// The number of the load's workers, which is also this client's number.
     concurrency: u64,
     processes: Mutex<Processes>,
@@ -28,19 +30,20 @@ pub(crate) struct Probing {
 }
 
 impl Probing {
-    /// Creates the recorder for a client that sends to the leader, or else to the first of `nodes`, which are node names.
+    /// Creates the recorder for a client that sends to the leader, or else to the first node that takes requests.
     /// `concurrency` is the number of workers of the later load.
     pub(crate) fn new(
         recorder: &Recorder,
         exchanges: &ExchangeRecorder,
-        nodes: Vec<String>,
+        system: &System,
         route: Route,
         concurrency: usize,
     ) -> Self {
-        let concurrency = concurrency as u64;
+        let (concurrency, nodes) = (concurrency as u64, system.nodes());
         Self {
             recorder: recorder.clone(),
             exchanges: exchanges.clone(),
+            home: members::present(&system.roster(), &nodes).first().copied().unwrap_or(0),
             destinations: route.destinations(nodes),
             route,
             concurrency,
@@ -65,7 +68,7 @@ impl Probing {
 impl Journal for Probing {
     fn begin(&self, op: &Invocation) {
         self.exchanges.record_set_up(exchange::take());
-        let node = self.destinations.get(self.route.entry(0)).map(|node| Name::from(node.as_str()));
+        let node = self.destinations.get(self.route.entry(self.home)).map(|node| Name::from(node.as_str()));
         for op in std::iter::once(op).chain(&op.with) {
             let process = self.processes.lock().take();
             self.open.lock().push(self.record(invoked(op, process, self.concurrency, node.clone())));
