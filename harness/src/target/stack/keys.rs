@@ -5,7 +5,7 @@
 
 use anyhow::ensure;
 use itertools::Itertools;
-use serde_json::{Value, json};
+use serde_json::{Map, Value, json};
 
 use self::Rule::{Drop, Keep, Refuse, RefuseIf, Repair, Rewrite};
 
@@ -171,7 +171,7 @@ fn changes_host(capability: &str) -> bool {
 
 /// Compose omits a limit of 0.
 fn restore_zeros(ulimits: &mut Value) {
-    let limits = ulimits.as_object_mut().into_iter().flat_map(|all| all.values_mut());
+    let limits = ulimits.as_object_mut().into_iter().flat_map(Map::values_mut);
     for limit in limits.filter_map(Value::as_object_mut) {
         for key in ["soft", "hard"] {
             limit.entry(key).or_insert(json!(0));
