@@ -65,7 +65,7 @@ enum Kind {
 struct Subject<'o, 'h> {
     /// The list or register within transactions. None if the object is a whole key.
     part: Option<Value>,
-    /// Those that access it and did not fail, in order of invocation.
+    /// Its writes that did not fail, and the reads that matter, in order of invocation.
     operations: Vec<&'o Operation<'h>>,
     /// Each node's last final read.
     reads: Vec<&'o Operation<'h>>,
@@ -109,10 +109,14 @@ impl Durability {
     /// The objects that have final reads, in order of their first operations.
     fn subjects<'o, 'h>(&self, operations: &'o [Operation<'h>]) -> Vec<Subject<'o, 'h>> {
         let mut objects: FxHashMap<Object<'h>, Vec<&Operation<'h>>> = FxHashMap::default();
+        let needs_reads = matches!(self.kind, Kind::Registers { in_sessions: true });
         for operation in operations.iter().filter(|operation| operation.outcome() != Outcome::Fail) {
-            each_access(self.state, operation, |object, _| {
+            let is_read_needed = needs_reads || operation.start_ns() >= self.phase.from_ns;
+            each_access(self.state, operation, |object, is_write| {
                 let accesses = objects.entry(object).or_default();
-                if accesses.last().is_none_or(|last| last.call != operation.call) {
+                if (is_write || is_read_needed)
+                    && accesses.last().is_none_or(|last| last.call != operation.call)
+                {
                     accesses.push(operation);
                 }
             });
@@ -136,7 +140,10 @@ impl Durability {
             return Err("a fault was still active".to_owned());
         }
         if Duration::from_nanos(waited_ns) < self.phase.wait {
-            return Err("no read through that node succeeded at the deadline".to_owned());
+            return Err(format!(
+                "it began only {} into the final reads, before their deadline",
+                seconds(waited_ns)
+            ));
         }
         if !gap.is_bypassed && !self.phase.is_bound {
             return Err(format!(

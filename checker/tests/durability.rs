@@ -304,3 +304,18 @@ fn a_read_that_a_fault_may_have_cut_off_proves_no_loss() {
         }
     }
 }
+
+#[test]
+fn a_kill_of_another_node_excuses_no_loss_on_the_node_that_took_the_write() {
+    for (killed, reader, name) in
+        [("n3", "n1", "lost-write"), ("n1", "n1", "stale-read"), ("n1", "n2", "stale-read")]
+    {
+        let writes = Story::default().ok(1, "n1", "write", &json!(1)).ok(2, "n1", "write", &json!(2));
+        let mut story = writes.ok(3, "n1", "read", &json!(2)).fault(10, "kill").fault(11, "start");
+        story.0.iter_mut().rev().take(2).for_each(|fault| fault["value"] = json!([killed]));
+        let events = story.ok(13, reader, "read", &json!(1)).ok(15, reader, "read", &json!(1)).events();
+
+        let evaluation = evaluate(&History::new(&events).unwrap(), &Options::default()).unwrap();
+        assert_eq!(evaluation.findings().next().unwrap().name(), name, "{killed} and {reader}");
+    }
+}

@@ -78,6 +78,14 @@ impl<'h> Fault<'h> {
         self.effects.disrupts
     }
 
+    /// Whether it is known to have hit only other nodes than `node`: it killed or paused those that it lists.
+    pub(crate) fn spares(&self, node: &str) -> bool {
+        let targets = self.value.get("targets").unwrap_or(self.value).as_array();
+        matches!(Name::of(self.kind), Name::Kill(_) | Name::Pause(_))
+            && targets
+                .is_some_and(|targets| !targets.is_empty() && targets.iter().all(|target| target != node))
+    }
+
     pub(crate) fn moves_clocks(&self) -> bool {
         self.effects.moves_clocks
     }

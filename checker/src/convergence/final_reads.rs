@@ -180,6 +180,15 @@ impl<'h> QuietPeriods<'h> {
         }
     }
 
+    /// Whether `write` and `read` went through one node, which no fault between them hit.
+    pub(crate) fn is_undisturbed(&self, write: &Operation<'_>, read: &Operation<'_>) -> bool {
+        let mut faults = self
+            .faults
+            .iter()
+            .filter(|fault| fault.keeps_from_answering() && fault.is_active_between(write.call, read.call));
+        read.node().is_some_and(|node| write.node() == Some(node) && faults.all(|fault| fault.spares(node)))
+    }
+
     /// The index of the event that began a fault which keeps this read from being final. `None` if no such fault was
     /// active when the read began.
     pub(crate) fn fault_during(&self, read: &Operation<'_>) -> Option<u64> {

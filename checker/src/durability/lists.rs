@@ -13,8 +13,10 @@ type Append<'o, 'h> = (&'o Operation<'h>, &'h Value);
 pub(super) fn gap<'o, 'h>(list: &Subject<'o, 'h>) -> Option<Gap<'o, 'h>> {
     let mut appends: Vec<Append<'o, 'h>> = Vec::new();
     for &operation in &list.operations {
-        let written = list.steps(operation).into_iter().filter(|(is_write, _)| *is_write);
-        appends.extend(written.map(|(_, element)| (operation, element)));
+        // The result would do too, but unpacking the lists that it read takes much memory.
+        let steps = elements(operation.argument()).iter();
+        let written = steps.filter(|step| step[0] == "append" && Some(&step[1]) == list.part.as_ref());
+        appends.extend(written.map(|step| (operation, &step[2])));
     }
     if list.reads.iter().any(|read| list.shown(read).is_object()) {
         return short_tail(list, &appends);

@@ -57,7 +57,13 @@ pub(super) fn name_by_fate<'h>(history: &History<'h>, setting: Setting<'_, 'h>, 
 /// How long after a write a read still missed it. That read is the last one marked as final if it is settled, and otherwise the
 /// last that missed the write. `None` if the read is not in the history.
 fn delay_of(absence: &Absence, quiet: &QuietPeriods<'_>, setting: Setting<'_, '_>) -> Option<Delay> {
-    let delay = |read: u64| Some(quiet.delay(&operation(setting, read)?, absence.since_ns));
+    let delay = |read: u64| {
+        let read = operation(setting, read)?;
+        let mut delay = quiet.delay(&read, absence.since_ns);
+        delay.may_be_cut_off &=
+            !operation(setting, absence.missed).is_some_and(|write| quiet.is_undisturbed(&write, &read));
+        Some(delay)
+    };
     let of_marked_read = absence.last_marked_read.and_then(delay).filter(|delay| delay.is_settled);
     of_marked_read.or_else(|| delay(absence.last_read))
 }

@@ -323,8 +323,8 @@ pub(crate) struct TestOptions {
 
     /// Deadline for serving requests again after faults are healed
     ///
-    /// Replicas get as long again to show the last writes. Under a consistency model without real time, lagging for longer is
-    /// a violation only if you set this option.
+    /// Under a consistency model without real time, replicas get as long again to show the last writes. Lagging for longer is
+    /// then a violation only if you set this option.
     #[arg(long, default_value = "10s", value_parser = duration, value_name = "TIME")]
     #[arg(help_heading = VERDICT, hide_short_help = true)]
     pub(crate) recovery: Duration,

@@ -3,8 +3,9 @@
 //! Final reads begin as soon as the load and the faults have ended, when a replica may still lag. A read that shows the last
 //! write is right whenever it comes. One that does not proves a loss only after [`SETTLES_WITHIN`], so only such a run waits.
 //!
-//! If the consistency model lets reads lag for longer, further *rounds* follow, until one has no stale read or the deadline has
-//! passed. Each repeats all reads of the first, so that a load balancer cannot hide a stale replica by chance.
+//! If the consistency model lets reads lag, only the final reads can show a frozen replica. Each key is then read through every
+//! node, and further *rounds* follow, until one has only current reads or the deadline has passed. Each repeats all reads of the
+//! first, so that a load balancer cannot hide a stale replica by chance.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -22,15 +23,17 @@ const BACK_OFF: u32 = 4;
 #[derive(Debug, Default)]
 pub struct StaleFinals {
     writes: LastWrites,
-    /// How long after `quiet_since` the last round begins.
-    deadline: Duration,
+    /// How long after `quiet_since` the last round begins. None unless reads may lag.
+    deadline: Option<Duration>,
     /// When the final reads began, or when a write ended after that. None during the load.
     quiet_since: Option<Duration>,
     /// The request that each client sent last in the final phase, and what is known of its responses.
     sent: BTreeMap<u64, FinalRead>,
     /// The successful final reads, by their key and argument.
     served: BTreeMap<(Option<Key>, String), Vec<FinalRead>>,
-    /// None until the generator's own final reads are done.
+    /// The reads through the nodes that the generator's own left out. None until those are done.
+    other_nodes: Option<FinalReads>,
+    /// None until `other_nodes` are done.
     round: Option<Round>,
 }
 
@@ -48,7 +51,8 @@ struct Round {
     reads: FinalReads,
     /// How long after `quiet_since` it begins.
     after: Duration,
-    has_stale_read: bool,
+    /// Whether a read was stale or failed.
+    is_open: bool,
 }
 
 impl Round {
@@ -57,7 +61,7 @@ impl Round {
             reads: FinalReads::through_own_nodes(requests.iter().cloned()),
             requests,
             after,
-            has_stale_read: false,
+            is_open: false,
         }
     }
 }
@@ -69,9 +73,9 @@ fn is_strong_read(event: &Event) -> bool {
 }
 
 impl StaleFinals {
-    /// Repeats stale reads for `deadline`, and at least once.
+    /// With a `deadline`, it reads through every node, and repeats stale reads for that long. It repeats them once in any case.
     #[must_use]
-    pub fn until(deadline: Duration) -> Self {
+    pub fn until(deadline: Option<Duration>) -> Self {
         Self { deadline, ..Self::default() }
     }
 
@@ -84,8 +88,13 @@ impl StaleFinals {
 
         if let Some(round) = &mut self.round {
             round.reads.update(event);
-            round.has_stale_read |= freshness == Some(Freshness::Stale);
-        } else if !is_strong_read(event) {
+            let has_failed = is_strong_read(event) && matches!(event.kind, EventType::Fail | EventType::Info);
+            round.is_open |= has_failed || freshness == Some(Freshness::Stale);
+            return;
+        }
+
+        self.other_nodes.iter_mut().for_each(|reads| reads.update(event));
+        if !is_strong_read(event) {
             *quiet_since = Duration::from_nanos(event.time).max(*quiet_since);
         } else if let Some(read) = event.session().and_then(|client| self.sent.get_mut(&client)) {
             read.freshness = read.freshness.max(freshness);
@@ -95,7 +104,12 @@ impl StaleFinals {
     /// A worker's next step in the final phase. `own` is the generator's, which counts until the generator is done.
     pub fn next(&mut self, context: &Context, own: Next) -> Next {
         let waited = context.time.saturating_sub(*self.quiet_since.get_or_insert(context.time));
-        if self.round.is_none() && own != Next::Done {
+        let own = match own {
+            _ if self.round.is_some() => Next::Done,
+            Next::Done => self.next_through_other_nodes(context),
+            own => own,
+        };
+        if own != Next::Done {
             if let Next::Op(request) = &own {
                 let earlier =
                     self.sent.insert(context.client, FinalRead { request: request.clone(), freshness: None });
@@ -110,13 +124,35 @@ impl StaleFinals {
                 break Next::Wait(round.after - waited);
             }
             match round.reads.next(context) {
-                Next::Done if round.has_stale_read && round.after < self.deadline => {
-                    round = Round::new(round.requests, self.deadline.min(waited + waited / BACK_OFF));
+                Next::Done
+                    if round.is_open
+                        && let Some(deadline) = self.deadline.filter(|last| round.after < *last) =>
+                {
+                    round = Round::new(round.requests, deadline.min(waited + waited / BACK_OFF));
                 }
                 next => break next,
             }
         };
         self.round = Some(round);
+        next
+    }
+
+    fn next_through_other_nodes(&mut self, context: &Context) -> Next {
+        if self.deadline.is_none() {
+            return Next::Done;
+        }
+        let mut reads = self.other_nodes.take().unwrap_or_else(|| {
+            let last = std::mem::take(&mut self.sent);
+            self.keep_if_served(last.into_values());
+
+            FinalReads::through_own_nodes(self.served.values().flat_map(|reads| {
+                let unread = (0..context.nodes)
+                    .filter(|node| reads.iter().all(|read| read.request.node != Some(*node)));
+                unread.map(|node| Invocation { node: Some(node), ..reads[0].request.clone() })
+            }))
+        });
+        let next = reads.next(context);
+        self.other_nodes = Some(reads);
         next
     }
 
@@ -147,9 +183,13 @@ mod tests {
     use super::*;
     use crate::generator::invocation;
 
-    /// Writes 1 to k0 and k1, and reads both through two nodes. Returns the time, key and node of each read.
-    fn final_reads(deadline: u64, result: impl Fn(&str, usize, u64) -> Value) -> Vec<(u64, String, usize)> {
-        let mut finals = StaleFinals::until(Duration::from_secs(deadline));
+    /// Writes 1 to k0 and k1, and reads both through `nodes` nodes. Returns the time, key and node of each read.
+    fn final_reads(
+        nodes: usize,
+        deadline: Option<u64>,
+        result: impl Fn(&str, usize, u64) -> Value,
+    ) -> Vec<(u64, String, usize)> {
+        let mut finals = StaleFinals::until(deadline.map(Duration::from_secs));
         HistoryBuilder::new()
             .on("k0")
             .write(0, 1)
@@ -160,7 +200,7 @@ mod tests {
             .for_each(|event| finals.update(event));
 
         let mut own = FinalReads::new(["k0", "k1"].map(|key| invocation("read", Value::Null).on(key)).into());
-        let mut context = Context { time: Duration::from_secs(10), client: 0, nodes: 2 };
+        let mut context = Context { time: Duration::from_secs(10), client: 0, nodes };
         let mut reads = Vec::new();
         loop {
             match finals.next(&context, own.next(&context)) {
@@ -187,25 +227,34 @@ mod tests {
     #[test]
     fn current_reads_are_not_repeated() {
         let times: Vec<u64> =
-            final_reads(60, |_, _, _| json!(1)).into_iter().map(|(time, ..)| time).collect();
+            final_reads(2, Some(60), |_, _, _| json!(1)).into_iter().map(|(time, ..)| time).collect();
         assert_eq!(times, [10; 4]);
     }
 
     #[test]
     fn a_key_with_a_stale_read_is_read_through_all_its_nodes_once_settled() {
-        let reads = final_reads(0, |key, node, _| json!(((key, node) != ("k1", 0)).then_some(1)));
+        let reads = final_reads(2, None, |key, node, _| json!(((key, node) != ("k1", 0)).then_some(1)));
         assert_eq!(reads[4..], [(15, "k1".to_owned(), 1), (15, "k1".to_owned(), 0)]);
     }
 
     #[test]
     fn stale_reads_are_repeated_until_they_are_current_or_the_deadline_has_passed() {
         for (current_from, rounds) in [(16, &[15, 16][..]), (u64::MAX, &[15, 16, 17, 19, 20])] {
-            let reads = final_reads(10, |key, node, time| {
+            let reads = final_reads(2, Some(10), |key, node, time| {
                 json!(((key, node) != ("k1", 0) || time >= current_from).then_some(1))
             });
             let times: Vec<u64> =
                 reads[4..].iter().filter(|(.., node)| *node == 0).map(|(time, ..)| *time).collect();
             assert_eq!(times, rounds);
+        }
+    }
+
+    #[test]
+    fn where_reads_may_lag_each_key_is_read_through_every_node() {
+        for (deadline, count) in [(None, 3), (Some(10), 5)] {
+            let reads = final_reads(5, deadline, |_, _, _| json!(1));
+            let distinct: std::collections::BTreeSet<_> = reads.iter().collect();
+            assert_eq!((distinct.len(), reads.len()), (2 * count, 2 * count));
         }
     }
 }

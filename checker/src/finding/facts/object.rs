@@ -387,7 +387,7 @@ fn about_lag(text: &Narrator<'_, '_>, missed: Op, read: Op, delay_ns: u64, lag_n
 fn about_fault(text: &Narrator<'_, '_>, missed: Op, read: Op) -> String {
     format!(
         "{}. Later, {}, which is an earlier state. The read was stale, unless that state is permanent: the last read began \
-         during a fault or soon after it, so its node may have been cut off.",
+         during a fault or soon after it, so its node may not have caught up.",
         capitalised(&text.clause(missed)),
         text.clause(read),
     )

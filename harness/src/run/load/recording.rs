@@ -32,7 +32,7 @@ pub(crate) fn session_step(clients: u64) -> u64 {
 impl Load {
     /// Makes the load track its writes, so that a stale final read is repeated once the system has had time to settle, and
     /// then until `deadline`. `before` holds the events of the set-up.
-    pub(crate) fn repeat_stale_finals(&self, before: &[Event], deadline: Duration) {
+    pub(crate) fn repeat_stale_finals(&self, before: &[Event], deadline: Option<Duration>) {
         let mut stale_finals = StaleFinals::until(deadline);
         before.iter().for_each(|event| stale_finals.update(event));
         self.source.lock().stale_finals = Some(stale_finals);

@@ -150,9 +150,9 @@ impl Run {
         load.require(self.minimums(scene));
         load.confine(self.spec.target.regions());
         if Durability::is_needed(self.spec.workload.model, &self.spec.promise) {
-            load.repeat_stale_finals(&scene.before, self.spec.recovery);
+            load.repeat_stale_finals(&scene.before, Some(self.spec.recovery));
         } else if ReadMode::of(&self.spec.promise) == ReadMode::Strong && self.spec.custom_model().is_none() {
-            load.repeat_stale_finals(&scene.before, Duration::ZERO);
+            load.repeat_stale_finals(&scene.before, None);
         }
         if self.spec.workload.model == "leased-mutex" {
             load.record_clock_jumps();
