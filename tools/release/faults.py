@@ -54,11 +54,12 @@ begin = "touch active/each-{{ node }}"
 end = "rm -f active/each-{{ node }}"
 proof = "test -e active/each-{{ node }}"
 
-# Only the journal tells that this proof held before the fault, and so says nothing about the heal.
+# The journal records that this proof held before the fault.
 [faults.lasting]
 begin = "echo broken >nodes/lasting"
 end = "echo running >nodes/lasting"
 proof = "test -e nodes/lasting"
+still-active = "grep -q broken nodes/lasting"
 """
 STATES_UNDER_FAULTS = {"kill": "exited", "pause": "paused", "shutdown": "exited", "upgrade": "running"}
 

@@ -112,7 +112,7 @@ impl Fault for Custom {
         }
         let missing = match self.begun.iter().any(|(_, shows)| *shows) {
             true => "its `proof` probe succeeded on only some of its targeted nodes",
-            false => "its `proof` probe never succeeded while the fault was active",
+            false => "its `proof` probe did not change from failing to succeeding",
         };
         Evidence { shows, value, missing }
     }

@@ -4,7 +4,7 @@
 //! as long as it lasts.
 //!
 //! A fault counts only if `proof`, or else `still-active`, fails before `begin` and succeeds after it. So growler runs `proof`
-//! first, for up to half the fault's length or two seconds, and a `proof` that waits delays the fault.
+//! first, and one that waits delays the fault.
 //!
 //! A fault is healed once `end` has succeeded and `still-active` fails, or without that key, `proof`. If neither could fail, the
 //! file is rejected or the fault is not injected. That does not apply to an *event*, whose `end` is absent, `:` or `true`. If its

@@ -49,7 +49,8 @@ impl CustomFaults for Nodes {
 
     async fn begin_on(&self, name: &str, node: &str) -> Result<(), ClusterError> {
         let variables = self.variables(node)?;
-        let evidence = self.runner.choose_evidence(name, variables).await;
+        let evidence =
+            self.runner.choose_evidence(name, variables).await.map_err(|why| error("begin", name, &why))?;
 
         // Refresh the agents' status after this time: the fault excuses a lost host only if its node was seen since `began`.
         let began = Instant::now();

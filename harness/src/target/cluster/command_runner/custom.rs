@@ -17,7 +17,7 @@ use crate::spec::{Condition, HealCheck, Variables};
 use crate::target::cluster::transport::FailureKind;
 
 /// The least time that `proof` gets when it is tried before `begin`, however short the fault is.
-const PRIOR_PROBE_MIN: Duration = Duration::from_secs(2);
+const PRIOR_PROBE_MIN: Duration = Duration::from_secs(1);
 
 const PROOF_REMAINS: &str = "`end` succeeded, but `proof` still does (check `end`; if `proof` stays true after a \
                              heal, set `still-active` to a probe that fails then)";
@@ -31,11 +31,7 @@ const PROOF_PRECEDES: &str = "its `proof` already succeeds, so growler could ver
 /// What can show that a `begin` has taken effect: a probe that did not succeed before it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(in crate::target::cluster) enum Evidence {
-    /// `proof`. If it had no result `within` this time before, it either waits for the effect or is slow, so only a quicker
-    /// success counts.
-    Proof {
-        within: Option<Duration>,
-    },
+    Proof,
     /// The lines of the node's log from this offset.
     Log(u64),
     /// `still-active`, because `proof` already succeeded.
@@ -62,36 +58,44 @@ impl CommandRunner {
         variables.with_duration(seconds)
     }
 
-    /// Probes the state before the fault begins, to choose what can show its effect. That delays `begin`.
+    /// Probes the state before the fault begins, to choose what can show its effect. That delays `begin`. Fails if `proof` cannot
+    /// be run.
     pub(in crate::target::cluster) async fn choose_evidence(
         &self,
         name: &str,
         variables: &Variables,
-    ) -> Evidence {
-        let Some(fault) = self.file.faults.get(name) else { return Evidence::None };
+    ) -> Result<Evidence, String> {
+        let fault = self.file.faults.get(name).ok_or("the cluster file has no such fault")?;
         let entry = self.custom_entry(name, &variables.own.node);
         let _turn = self.turn(&entry).await;
         if matches!(fault.proof, Condition::Log(_)) {
-            return Evidence::Log(log_length(variables));
+            return Ok(Evidence::Log(log_length(variables)));
         }
 
         // If a fault of the same name is active, the probes succeed because of it, so keep the choice from before that one.
         if self.journal.command(&entry).is_some() {
-            return self.evidence.lock().get(&entry).copied().unwrap_or(Evidence::None);
+            return Ok(self.evidence.lock().get(&entry).copied().unwrap_or(Evidence::None));
         }
 
-        let (variables, limit) = (&self.custom_variables(name, variables), self.prior_probe_limit(name));
+        // If the heal is going to show that `proof` fails without the fault, a slow probe need not delay it.
+        let variables = &self.custom_variables(name, variables);
+        let is_refuted_later =
+            fault.heal_check(&render("end", variables, &fault.end)?, false) == HealCheck::Proof;
+        let limit = if is_refuted_later { self.prior_probe_limit(name) } else { Duration::MAX };
         match timeout(limit, self.holds("proof", variables, &fault.proof)).await {
-            Ok(Err(_)) => return Evidence::Proof { within: None },
-            Err(_) => return Evidence::Proof { within: Some(limit) },
             Ok(Ok(_)) => (),
+            Ok(Err(failure)) if failure.kind != FailureKind::Negative && !is_refuted_later => {
+                return Err(format!("its `proof` cannot be tried beforehand: {}", failure.reason));
+            }
+            _ => return Ok(Evidence::Proof),
         }
-        if let Some(probe) = &fault.still_active
-            && let Ok(Ok(())) = timeout(limit, self.refute("still-active", variables, probe, "")).await
-        {
-            return Evidence::StillActive;
-        }
-        Evidence::None
+
+        Ok(match &fault.still_active {
+            Some(probe) if self.refute("still-active", variables, probe, "").await.is_ok() => {
+                Evidence::StillActive
+            }
+            _ => Evidence::None,
+        })
     }
 
     /// A note for each fault whose `proof` has succeeded before a `begin` since the last call.
@@ -155,12 +159,7 @@ impl CommandRunner {
             (Some(Evidence::StillActive), Some(probe)) => {
                 self.holds("still-active", &self.custom_variables(name, variables), probe).await.is_ok()
             }
-            (Some(Evidence::Proof { within: Some(limit) }), _) => {
-                timeout(limit, self.is_proven(name, variables)).await == Ok(true)
-            }
-            (Some(Evidence::Proof { within: None } | Evidence::Log(_)), _) => {
-                self.is_proven(name, variables).await
-            }
+            (Some(Evidence::Proof | Evidence::Log(_)), _) => self.is_proven(name, variables).await,
             _ => false,
         }
     }
