@@ -7,6 +7,7 @@ use std::process::ExitStatus;
 use std::time::{Duration, Instant, SystemTime};
 
 use anyhow::{Context, anyhow};
+use growler_clock::{Heartbeat, Moment};
 use growler_results::internal::{CommandResult, reported_tests};
 use growler_workloads::internal::{DeviationProxy, Policy, Precedent};
 use nix::sys::signal::Signal;
@@ -80,6 +81,8 @@ pub(super) struct Runner<'a> {
     /// Whether the command has growler's terminal.
     is_attached: bool,
     runtime: Runtime,
+    /// Keeps time in which growler did not run from counting as a hang.
+    _heartbeat: Heartbeat,
     interrupt: Interrupt,
     environment: Environment,
     diagnosis: Diagnosis,
@@ -110,6 +113,7 @@ impl<'a> Runner<'a> {
             application,
             is_attached,
             runtime,
+            _heartbeat: Heartbeat::start().environment()?,
             interrupt,
             secrets,
             deadline: None,
@@ -229,7 +233,7 @@ impl<'a> Runner<'a> {
         let mut command = Command::new(words[0]);
         self.environment.point_at(proxy.address, command.args(&words[1..]));
         let mut child = processes.spawn(command).with_context(|| format!("cannot start `{}`", words[0]))?;
-        let (mut delays, mut last_deviation) = (0, Instant::now());
+        let (mut delays, mut last_deviation) = (0, Moment::now());
         loop {
             tokio::select! {
                 biased;
@@ -242,7 +246,7 @@ impl<'a> Runner<'a> {
                 () = sleep(POLL) => {}
             }
             if proxy.delays() > delays {
-                (delays, last_deviation) = (proxy.delays(), Instant::now());
+                (delays, last_deviation) = (proxy.delays(), Moment::now());
             }
             if let Some(limit) = timeout.filter(|&limit| last_deviation.elapsed() > limit) {
                 return Ok(Ending::Hung(limit));
