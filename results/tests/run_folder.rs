@@ -54,9 +54,10 @@ fn a_latest_that_is_a_plain_file_is_followed() {
 
 #[test]
 fn only_growlers_own_latest_is_replaced() {
+    type Create<'f> = &'f dyn Fn(&Path);
     let link = |target: &'static str| move |path: &Path| std::os::unix::fs::symlink(target, path).unwrap();
     let file = |text: &'static str| move |path: &Path| fs::write(path, text).unwrap();
-    let rows: [(&dyn Fn(&Path), bool); 9] = [
+    let rows: [(Create<'_>, bool); 9] = [
         (&link("gone/20250102T030405.678Z"), true),
         (&link("a-b/20250102T030405.678Z-02"), true),
         (&file("t/20250102T030405.678Z\n"), true),

@@ -175,6 +175,7 @@ impl DoctorCommand {
         let patience = if interrupt.requested() { Duration::ZERO } else { file.deadline };
         let leaders = cluster.leaders(patience).await;
         let chosen = self.chosen_faults(file);
+        let untried = untried(file, &chosen, &nodes);
         let trying = async {
             let client = ClientTrial::run(file, &cluster, &logs).await;
             (
@@ -206,7 +207,7 @@ impl DoctorCommand {
         if self.json {
             super::print_json(&json!({
                 "nodes": nodes, "leaders": leaders, "client": client, "faults": trials, "troubles": troubles,
-                "log_problems": log_problems, "health": health, "process_problems": processes.problems,
+                "log_problems": log_problems, "health": health, "process_problems": processes.problems, "not_tried": untried,
             }))
             .internal()?;
         } else {
@@ -228,11 +229,7 @@ impl DoctorCommand {
             for problem in log_problems {
                 super::print(&format!("{:<18} {problem}", "logs"));
             }
-            if chosen.is_empty() {
-                super::print(&format!("{:<18} {NO_FAULTS}", "not tried"));
-            } else if file.has_agents() && nodes.len() > 1 {
-                super::print(&format!("{:<18} faults and `start` on {}", "not tried", nodes[1..].join(", ")));
-            }
+            untried.iter().for_each(|what| super::print(&format!("{:<18} {what}", "not tried")));
             troubles.iter().for_each(|trouble| super::print(&format!("LEFT BEHIND: {trouble}")));
         }
         Ok(match chosen.is_empty() || trials.iter().any(|trial| trial.works) {
@@ -293,6 +290,14 @@ impl DoctorCommand {
             "policy": Policy::new(&[offer.workload], url, self.table.as_deref()),
         })
     }
+}
+
+/// What the trials of the `chosen` faults leave out, if anything.
+fn untried(file: &ClusterFile, chosen: &[&str], nodes: &[String]) -> Option<String> {
+    if chosen.is_empty() {
+        return Some(NO_FAULTS.to_owned());
+    }
+    (file.has_agents() && nodes.len() > 1).then(|| format!("faults and `start` on {}", nodes[1..].join(", ")))
 }
 
 fn print_trial(subject: &str, works: bool, reason: &str) {

@@ -56,7 +56,7 @@ impl LiveLogs {
         let (live, kept, connector) = (self.path(), kept.to_owned(), self.connector.clone());
         self.announce(&kept);
         let (grown, growths) = channel::<(String, u64, u64)>();
-        let times = LogTimes::reporting_to(&live, nodes, clock, Some(grown));
+        let times = LogTimes::reporting_to(&live, nodes, clock, Some(&grown));
 
         let copy = move || {
             let learn =

@@ -38,10 +38,10 @@ impl LogTimes {
         logs: &Path,
         nodes: &[String],
         clock: RunClock,
-        grown: Option<Growths>,
+        grown: Option<&Growths>,
     ) -> Self {
         let log = |node: &String| Log {
-            grown: grown.clone().map(|to| (node.clone(), to)),
+            grown: grown.map(|to| (node.clone(), to.clone())),
             ..Log::new(&logs.join(node))
         };
         let mut logs: Vec<_> = nodes.iter().map(log).collect();

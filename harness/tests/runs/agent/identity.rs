@@ -171,7 +171,7 @@ fn doctor_fails_for_an_unfit_host_although_other_faults_work() {
     // Stands in for the real one, which would ask this machine's firewall.
     std::os::unix::fs::symlink("/bin/false", server.host.path("nft")).unwrap();
 
-    let output = run(&["doctor", "--cluster", &file, "--faults", "partition,kill,pause"]);
+    let output = run(&["doctor", "--cluster", &file, "--faults", "partition,kill,pause,request"]);
 
     let text = stdout(&output);
     assert_eq!(code(output.status), 4, "{text}{}", stderr(&output));

@@ -4,11 +4,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::Path;
 
+/// The IDs of a process and of one of its threads.
+type Thread = (u32, u32);
+
 /// The waits of the processes, over the intervals between the samples.
 #[derive(Default)]
 pub(super) struct Waits {
-    /// The time of the last sample, and each thread's total wait until then, by process and thread. All are in ns.
-    last: Option<(u64, BTreeMap<(u32, u32), u64>)>,
+    /// The time of the last sample, and each thread's total wait until then, in ns.
+    last: Option<(u64, BTreeMap<Thread, u64>)>,
     /// By process, the sum of its threads' waits.
     waited_ns: BTreeMap<u32, u64>,
     /// The time that a hypervisor took from the average core, which a process does not see as a wait.
