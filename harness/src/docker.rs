@@ -184,20 +184,30 @@ pub(crate) async fn read_project(file: &Path) -> anyhow::Result<Value> {
 
 /// Whether Compose reads this file without `--file`: `COMPOSE_FILE` lists it, or else it has the best of the default names.
 async fn is_read_by_default(file: &Path) -> anyhow::Result<bool> {
-    // Compose fills these in from the environment and from `.env`.
-    let variables = json!({ "files": "${COMPOSE_FILE:-}", "separator": "${COMPOSE_PATH_SEPARATOR:-:}" });
-    let question = json!({ "name": "a", "services": { "a": { "image": "a", "environment": variables } } });
-    let command = compose(file).args(["--file", "-"]).args(CONFIG).input(question.to_string().into_bytes());
-    let answer = command.json().await?;
-    let [files, separator] = ["files", "separator"]
-        .map(|name| answer["services"]["a"]["environment"][name].as_str().unwrap_or_default());
+    let values = variables(file, &["COMPOSE_FILE", "COMPOSE_PATH_SEPARATOR"]).await?;
+    let (files, separator) = (values[0].as_str(), if values[1].is_empty() { ":" } else { &values[1] });
 
     let find = |name: &str| directory_of(file).join(name).canonicalize().ok();
     let own = Some(file.canonicalize()?);
-    Ok(match files {
-        "" => DEFAULT_NAMES.into_iter().find_map(find) == own,
-        _ => files.split(separator).any(|name| find(name) == own),
-    })
+    let is_listed = files.split(separator).any(|name| find(name) == own);
+    // The user set it for this command, so ignoring it could leave a production setting in the copy.
+    ensure!(
+        is_listed || std::env::var_os("COMPOSE_FILE").is_none_or(|files| files.is_empty()),
+        "COMPOSE_FILE does not list it: give paths that are absolute or relative to its directory, or unset the variable"
+    );
+    Ok(is_listed || (files.is_empty() && DEFAULT_NAMES.into_iter().find_map(find) == own))
+}
+
+/// The values that Compose gives these variables beside a compose file, from the environment and from `.env`. Empty if unset.
+pub(crate) async fn variables(file: &Path, names: &[&str]) -> anyhow::Result<Vec<String>> {
+    let references: Vec<String> = names.iter().map(|name| format!("${{{name}:-}}")).collect();
+    let question = json!({ "name": "a", "services": { "a": { "image": "a", "command": references } } });
+    let command = compose(file).args(["--file", "-"]).args(CONFIG).input(question.to_string().into_bytes());
+    let answer = command.json().await?;
+
+    let value =
+        |at: usize| answer["services"]["a"]["command"][at].as_str().unwrap_or_default().replace("$$", "$");
+    Ok((0..names.len()).map(value).collect())
 }
 
 /// Runs Docker's commands from code that is not async, whether or not its thread belongs to a runtime.

@@ -17,6 +17,7 @@ mod keys;
 mod networks;
 mod readiness;
 pub(crate) mod removal;
+mod secrets;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
@@ -88,9 +89,10 @@ async fn read_copy(file: &ClusterFile, path: &Path, name: &str) -> anyhow::Resul
     let spares = file.compose.iter().flat_map(|compose| &compose.spares);
     let nodes: Vec<&str> = file.nodes.keys().chain(spares).map(String::as_str).collect();
     let mut project = read_project(path).await?;
-    crate::spec::secrets::register_document(&project, &|text| text.replace("$$", "$"));
+    secrets::register(&project, path).await?;
     let builds =
         isolation::isolate(&mut project, name, &nodes).with_context(|| path.display().to_string())?;
+    binds::check(&mut project).with_context(|| path.display().to_string())?;
     Ok((project, builds))
 }
 
@@ -234,6 +236,11 @@ impl Stack {
             self.unstarted.lock().remove(node);
         }
         Ok(())
+    }
+
+    /// Runs a node's `pre_stop` hooks.
+    pub(super) async fn prepare_shutdown(&self, node: &str) -> anyhow::Result<()> {
+        hooks::run_pre_stop(&self.project, node).await
     }
 
     /// The services that run now. If the engine does not respond, these are all services.

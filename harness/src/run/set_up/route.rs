@@ -148,9 +148,10 @@ impl Run {
             services = cluster.running_services() => services,
         };
         let faults = self.notes.plan.iter().flat_map(|plan| &plan.faults);
-        for target in
-            faults.filter(|fault| fault.outcome == Some(Outcome::Installed)).flat_map(|fault| &fault.targets)
-        {
+        // A `request` fault acts in the clients, so it may name a node that gets no requests.
+        let hits =
+            faults.filter(|fault| fault.outcome == Some(Outcome::Installed) && fault.fault != "request");
+        for target in hits.flat_map(|fault| &fault.targets) {
             services.remove(target);
         }
 
@@ -163,7 +164,7 @@ impl Run {
             ));
         }
         if !nodes.is_empty() {
-            self.notes.warnings.push(format!("no fault targeted {}", nodes.iter().join(", ")));
+            self.notes.warnings.push(format!("no confirmed fault hit {}", nodes.iter().join(", ")));
         }
     }
 

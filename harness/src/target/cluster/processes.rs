@@ -12,6 +12,10 @@ use super::command_runner::Outage;
 use super::{Nodes, error};
 use crate::spec::{Lifecycle, Variables};
 
+fn stack_error(action: &'static str, node: &str, cause: &anyhow::Error) -> ClusterError {
+    error(action, node, &growler_results::internal::masked_output(&format!("{cause:#}")))
+}
+
 impl Nodes {
     /// The template variables for the node's next start: those with which it joined the cluster, or else its initial ones.
     fn current_variables(&self, node: &str) -> Result<Variables, ClusterError> {
@@ -25,8 +29,7 @@ impl Nodes {
             self.runner.starts(self.variables(node)?);
         }
         if let Some(stack) = &self.stack {
-            let redacted = |e| growler_results::internal::masked_output(&format!("{e:#}"));
-            stack.start_spare(node).await.map_err(|e| error("start", node, &redacted(e)))?;
+            stack.start_spare(node).await.map_err(|e| stack_error("start", node, &e))?;
         }
         agents.start(&self.runner, &self.current_variables(node)?).await?;
 
@@ -152,6 +155,9 @@ impl Processes for Nodes {
     }
 
     async fn shut_down(&self, node: &str) -> Result<Shutdown, ClusterError> {
+        if let Some(stack) = &self.stack {
+            stack.prepare_shutdown(node).await.map_err(|e| stack_error("shut down", node, &e))?;
+        }
         if let Some(agents) = self.agents.get() {
             return agents.stop(&self.runner, &self.current_variables(node)?, true).await;
         }

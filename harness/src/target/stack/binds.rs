@@ -18,6 +18,8 @@ use super::{entries_mut, escape, unescape};
 
 /// The directories of devices and of the sockets of the host's services. A read-only mount does not protect those.
 const GATEWAYS: [&str; 2] = ["/dev", "/run"];
+/// Where some distributions mount disks, on which a project may be.
+const REMOVABLE_DISKS: &str = "/run/media";
 /// The directories of the kernel, which cannot be copied.
 const KERNEL: [&str; 2] = ["/proc", "/sys"];
 const HARMLESS_DEVICES: [&str; 4] = ["/dev/null", "/dev/random", "/dev/urandom", "/dev/zero"];
@@ -53,8 +55,8 @@ impl Source {
         let overlaps = |directory: &str| {
             self.path.starts_with(directory) || Path::new(directory).starts_with(&self.path)
         };
-        let reaches_host =
-            is_socket(&self.path) || (GATEWAYS.into_iter().any(overlaps) && !self.path.is_file());
+        let is_plain = self.path.is_file() || self.path.starts_with(REMOVABLE_DISKS);
+        let reaches_host = is_socket(&self.path) || (GATEWAYS.into_iter().any(overlaps) && !is_plain);
         !(reaches_host || (self.is_written && KERNEL.into_iter().any(overlaps)))
     }
 }
@@ -80,18 +82,29 @@ fn is_missing(path: &Path) -> bool {
 /// A source that is copied, and the path of its copy.
 type Copied = (PathBuf, PathBuf);
 
-pub(super) async fn copy_sources(project: &mut Value, helper: &Helper) -> anyhow::Result<()> {
+/// The sources of the project's bind mounts, configs and secrets. Fails if one cannot be isolated.
+fn sources(project: &mut Value) -> anyhow::Result<Vec<Source>> {
     let mut sources: Vec<Source> = mounts_mut(project).filter_map(|mount| Source::of(mount)).collect();
     for section in ["configs", "secrets"] {
         sources.extend(entries_mut(project, section).filter_map(|(_, file)| Source::of_file(file)));
     }
-    let roots = copied_roots(&sources);
-    if let Some(path) = shared_path(&sources, &roots) {
+    if let Some(path) = shared_path(&sources, &copied_roots(&sources)) {
         bail!(
             "the mount of {} would reach outside growler's copy of the stack: remove it from `volumes` for the test",
             path.display()
         );
     }
+    Ok(sources)
+}
+
+/// Checks the mounts before anything runs. `copy_sources` does so again, since `set-up` may create their sources.
+pub(super) fn check(project: &mut Value) -> anyhow::Result<()> {
+    sources(project).map(drop)
+}
+
+pub(super) async fn copy_sources(project: &mut Value, helper: &Helper) -> anyhow::Result<()> {
+    let sources = sources(project)?;
+    let roots = copied_roots(&sources);
 
     let mut copies = Vec::new();
     for (index, root) in roots.into_iter().enumerate() {

@@ -1,8 +1,10 @@
-//! Drops the connections that the copy of a stack opens to the host.
+//! Blocks the connections that the copy of a stack opens to the host or beyond it.
 //!
-//! The *copy* is the throw-away copy of the user's Compose project that a run tests. Its networks are internal, but Docker still
-//! lets containers reach the host at a network's gateway. The rules are a table of nftables on the host, which matches only the
-//! copy's bridges. Like the copy, it outlives a killed run.
+//! The *copy* is the throw-away copy of the user's Compose project that a run tests. The rules are a table of nftables on the host,
+//! which matches only the copy's bridges. Like the copy, it outlives a killed run.
+//!
+//! Docker's internal networks would not do. They leave the host reachable at the gateway, and they block the multicast by which
+//! some stores find their peers.
 
 use anyhow::Context;
 
@@ -15,7 +17,6 @@ pub(super) fn bridge_prefix(project: &str) -> String {
 
 pub(super) async fn install(project: &str) -> anyhow::Result<()> {
     let bridges = format!("\"{}*\"", bridge_prefix(project));
-    // The second chain repeats Docker's own rule, for an engine that does not manage the firewall.
     let rules = format!(
         "table inet {project} {{
            chain input {{
@@ -25,13 +26,13 @@ pub(super) async fn install(project: &str) -> anyhow::Result<()> {
            }}
            chain forward {{
              type filter hook forward priority -1
-             iifname {bridges} oifname != {bridges} drop
+             iifname {bridges} oifname != {bridges} reject
            }}
          }}"
     );
     run_in_host_network(project, "echo \"$1\" | nft -f -", &rules)
         .await
-        .context("cannot keep the copy of the stack from connecting to this machine, which needs nftables")
+        .context("cannot keep the copy of the stack from connecting to the outside, which needs nftables")
 }
 
 /// Removes the rules, if there are any.

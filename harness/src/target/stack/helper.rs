@@ -67,7 +67,7 @@ impl Helper {
             bind(&find_program("docker")?, "/growler/docker"),
             bind(&engine_socket().await?, "/growler/docker.sock"),
         ];
-        docker("import -").args([&name]).input(EMPTY_ARCHIVE.to_vec()).run().await?;
+        import_image(project).await?;
 
         let mut client = docker("run --interactive --network=none --volume=/copies --log-driver=none")
             .args(RIGHTS.split(' '))
@@ -127,6 +127,11 @@ pub(super) async fn run_in_host_network(project: &str, script: &str, argument: &
         .args([format!("--label={LABEL}={project}")].into_iter().chain(host_mounts()))
         .args([&helper_name(project), "sh", "-c", script, "sh", argument]);
     command.run().await.map(drop)
+}
+
+/// Creates the helper's image, which is empty.
+pub(super) async fn import_image(project: &str) -> anyhow::Result<()> {
+    docker("import -").args([helper_name(project)]).input(EMPTY_ARCHIVE.to_vec()).run().await.map(drop)
 }
 
 async fn await_first_line(client: &mut DaemonStarter) -> anyhow::Result<()> {

@@ -6,33 +6,42 @@
 use itertools::Itertools;
 use serde_json::Value;
 
-use super::helper::Helper;
+use super::helper::{Helper, helper_name};
 use super::{quote, unescape};
+use crate::docker::docker;
 use crate::spec::{ClusterFile, Lifecycle, container_name};
 
-/// Writes the scripts of the nodes that have hooks in `project`, and adds them to their agents' commands in `file`.
+/// Writes the scripts of the nodes that have hooks in `project`, and adds those of `post_start` to their agents' `start` in `file`.
 pub(super) async fn install(file: &mut ClusterFile, project: &Value, helper: &Helper) -> anyhow::Result<()> {
     for (name, node) in &mut file.nodes {
         let Lifecycle::Agent(keys) = &mut node.lifecycle else { continue };
         let container = container_name(project["name"].as_str().unwrap_or_default(), name);
         let write = async |kind: &str| {
             let Some(hooks) = project["services"][name][kind].as_array() else { return Ok(None) };
-            let path = format!("/{name}.{kind}");
+            let path = script_path(name, kind);
             helper.write(&path, script(hooks, &container)).await.map(|()| Some(path))
         };
 
         if let Some(path) = write("post_start").await? {
             keys.start = format!("{} && sh {path}", keys.start);
         }
-        if let Some(path) = write("pre_stop").await? {
-            // The whole command must end within the deadline.
-            let seconds = node.shutdown_timeout.unwrap_or(file.deadline).min(file.deadline * 3 / 4).as_secs();
-            let signal = node.shutdown_signal;
-            keys.shutdown =
-                Some(format!("sh {path} && docker stop --signal {signal} -t {seconds} {container}"));
-        }
+        write("pre_stop").await?;
     }
     Ok(())
+}
+
+/// Runs the `pre_stop` hooks of a node of `project`, if it has any. Its agent then stops it, and so learns whether it exited by
+/// itself.
+pub(super) async fn run_pre_stop(project: &Value, node: &str) -> anyhow::Result<()> {
+    if !project["services"][node]["pre_stop"].is_array() {
+        return Ok(());
+    }
+    let helper = helper_name(project["name"].as_str().unwrap_or_default());
+    docker("exec").args([&helper, "sh", &script_path(node, "pre_stop")]).run().await.map(drop)
+}
+
+fn script_path(node: &str, kind: &str) -> String {
+    format!("/{node}.{kind}")
 }
 
 /// A script that runs hooks in a container. A hook that fails because the container has exited is no error, since that exit is

@@ -34,7 +34,7 @@ const TABLE: &[(&str, Rule, &str)] = &[
     (
         "services.*",
         Keep,
-        "annotations attach blkio_config cap_drop cgroup command configs cpu_count cpu_percent cpu_period cpu_quota \
+        "annotations attach blkio_config cap_drop command configs cpu_count cpu_percent cpu_period cpu_quota \
          cpu_rt_period cpu_rt_runtime cpu_shares cpus cpuset deploy dns dns_opt dns_search domainname entrypoint env_file \
          environment expose extra_hosts gpus group_add healthcheck hostname init isolation links mac_address mem_limit \
          mem_reservation mem_swappiness oom_kill_disable oom_score_adj pids_limit platform post_start pre_start pre_stop \
@@ -52,7 +52,7 @@ const TABLE: &[(&str, Rule, &str)] = &[
     ),
     ("services.*", Refuse(REMOVE), "credential_spec device_cgroup_rules devices privileged use_api_socket"),
     ("services.*", Refuse(ADD_SERVICE), "external_links models provider"),
-    ("services.*", RefuseIf(is_foreign, REMOVE), "ipc pid uts"),
+    ("services.*", RefuseIf(is_foreign, REMOVE), "cgroup ipc pid uts"),
     ("services.*", RefuseIf(|donor| donor.starts_with("container:"), ADD_SERVICE), "volumes_from"),
     ("services.*", RefuseIf(changes_host, REMOVE), "cap_add"),
     (
@@ -163,9 +163,9 @@ fn is_foreign_network(mode: &str) -> bool {
     !(["bridge", "none"].contains(&mode) || mode.starts_with("service:"))
 }
 
-/// Whether a capability acts on the host's kernel, devices or clock, which no namespace covers.
+/// Whether a capability acts on the host's kernel, devices or clock, or can make a read-only mount writable.
 fn changes_host(capability: &str) -> bool {
-    ["ALL", "SYS_MODULE", "SYS_RAWIO", "SYS_TIME"]
+    ["ALL", "SYS_ADMIN", "SYS_MODULE", "SYS_RAWIO", "SYS_TIME"]
         .contains(&capability.to_uppercase().trim_start_matches("CAP_"))
 }
 

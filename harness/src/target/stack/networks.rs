@@ -37,7 +37,7 @@ pub(super) async fn create(
         options.push(format!("--label={LABEL}={name}"));
         options
             .push(format!("--opt=com.docker.network.bridge.name={}{index}", firewall::bridge_prefix(name)));
-        options.extend((!allows_outside || settings["internal"] == true).then(|| "--internal".to_owned()));
+        options.extend((settings["internal"] == true).then(|| "--internal".to_owned()));
 
         let pool = create_one(&own_name, &options, settings).await;
         pools.insert(network.clone(), pool.with_context(|| format!("the network {network}"))?);

@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use super::helper::{HELPER_LABEL, helper_name};
+use super::helper::{HELPER_LABEL, helper_name, import_image};
 use super::{LABEL, firewall};
 use crate::docker::docker;
 
@@ -41,15 +41,17 @@ async fn remove_once(project: &str) -> anyhow::Result<()> {
     let (helpers, others) = containers.into_iter().partition(|name| *name == helper);
     remove_all("rm --force --volumes", others).await?;
 
-    let helper_images = list_images(&helper).await?;
-    if !helper_images.is_empty() {
-        firewall::remove(project).await?;
+    // The rules are removed by a container of the helper's image, which a prune may have deleted.
+    if list_images(&helper).await?.is_empty() {
+        import_image(project).await?;
     }
+    let firewall = firewall::remove(project).await;
     remove_all("network rm", docker("network ls --quiet").args(&by_label).words().await?).await?;
     remove_all("volume rm", docker("volume ls --quiet").args(&by_label).words().await?).await?;
     remove_all("image rm", list_images(&format!("{project}-image-*")).await?).await?;
+    firewall?;
     remove_all("rm --force --volumes", helpers).await?;
-    remove_all("image rm", helper_images).await
+    remove_all("image rm", list_images(&helper).await?).await
 }
 
 async fn list_images(pattern: &str) -> anyhow::Result<Vec<String>> {

@@ -11,7 +11,7 @@ const CLUSTER: &str = "compose = 'stack/compose.yaml'
 deadline = '120s'
 membership = { join = 'true', leave = 'true' }
 node.ports = { client = 8000 }
-nodes = { gateway1 = {}, gateway2 = {}, gateway3.spare = true, store.clients = false }
+nodes = { gateway1 = {}, gateway2 = {}, gateway3.spare = true, store = { clients = false, shutdown-signal = 'SIGINT' } }
 ";
 
 /// Its first line comes at once, where a log can lose it.
@@ -41,7 +41,7 @@ fn a_copy_is_faithful_and_sealed() {
         ("plan.json", &plan),
         ("stack/compose.yaml", include_str!("sealed/compose.yaml")),
         ("stack/hooks.yaml", HOOKS),
-        ("stack/.env", "GREETED=spare\nCOMPOSE_FILE=compose.yaml:hooks.yaml"),
+        ("stack/.env", "GREETED=swordfish9\nCOMPOSE_FILE=compose.yaml:hooks.yaml"),
         ("stack/caller.py", include_str!("sealed/caller.py")),
         ("stack/app/Dockerfile", "FROM host\nCOPY . /app"),
         ("stack/app/start.sh", START),
@@ -59,20 +59,21 @@ fn a_copy_is_faithful_and_sealed() {
         "verdict: pass",
         "cannot remove the stack growler-stuck",
         "services that are not nodes got no fault: caller;",
-        "no fault targeted gateway1, gateway2",
+        "no confirmed fault hit gateway1, gateway2",
     ] {
         assert!(faults.contains(expected), "{expected}: {faults}");
     }
     let plan: Value = serde_json::from_str(&read("faults/latest/plan.json")).unwrap();
     let outcomes: Vec<_> = plan["faults"].as_array().unwrap().iter().map(|fault| &fault["outcome"]).collect();
     assert_eq!(outcomes, ["installed"; 2], "{plan}");
+    assert_eq!(plan["faults"][0]["evidence"].to_string().matches(r#""killed":false"#).count(), 1, "{plan}");
     let history = read("faults/latest/history.jsonl");
     assert!(history.contains(r#""node":"gateway1""#) && !history.contains(r#""node":"store""#));
 
     for (node, starts) in [("store", 2), ("gateway1", 1), ("gateway2", 1), ("gateway3", 1)] {
         assert_eq!(log(node).matches("version new").count(), starts, "{node}: {}", log(node));
     }
-    assert!(log("gateway3").contains("hello, spare"), "{}", log("gateway3"));
+    assert!(log("gateway3").contains("hello, REDACTED"), "{}", log("gateway3"));
     let store = log("store");
     assert!(store.split_once("pre_stop").is_some_and(|(_, after)| after.contains("post_start")), "{store}");
 
