@@ -1,6 +1,5 @@
 //! What recording costs: an invocation and its completion, from the event to the writer's buffer, while the
 //! writer's thread appends to a real file. Target: under 5 µs an operation.
-#![allow(missing_docs, reason = "criterion's macros make undocumented functions")]
 #![allow(clippy::unwrap_used, reason = "a benchmark may panic")]
 
 use std::time::Instant;

@@ -16,9 +16,9 @@
 //! A check never samples the history, so one that runs out of budget is `unknown`.
 
 pub(crate) mod accesses;
-pub(crate) mod checks;
-pub(crate) mod final_coverage;
-pub(crate) mod impossible_values;
+pub mod checks;
+pub mod final_coverage;
+pub mod impossible_values;
 mod roles;
 mod summary;
 

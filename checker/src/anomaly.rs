@@ -3,7 +3,6 @@
 //! Names are public interface: users pass them to `--expect` and `--allow`, and scripts read them from `results.json`. A
 //! name may have a parent, which also matches it: `--expect nonlinearizable` is satisfied by a `stale-read`.
 
-#[doc(hidden)]
 pub mod descriptor;
 pub mod dynamodb;
 mod expected;

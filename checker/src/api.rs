@@ -10,8 +10,6 @@
 //!
 //! `checker/RULES.md` lists the rules with their sources, and the format of histories.
 
-#![allow(missing_docs, reason = "internal, and most names are DynamoDB's")]
-
 mod cases;
 mod database;
 mod evaluation;

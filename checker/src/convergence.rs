@@ -41,7 +41,7 @@
 
 pub mod availability;
 pub mod causal;
-pub(crate) mod faults;
+pub mod faults;
 pub(crate) mod final_reads;
 mod final_state;
 pub mod lww;

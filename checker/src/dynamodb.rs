@@ -11,7 +11,7 @@ pub mod call;
 pub mod deadline;
 mod description;
 pub mod diagnosis;
-pub(crate) mod error_class;
+pub mod error_class;
 pub mod global_table;
 pub mod indexes;
 pub mod item;
@@ -63,7 +63,6 @@ pub fn has_calls(history: &History<'_>) -> bool {
 
 /// Runs the checks of streams and (strictly) of indexes, where the history has such reads. Returns one finding for each wrong
 /// response, without merging those that have one cause.
-#[doc(hidden)]
 #[must_use]
 pub fn unmerged_findings(history: &History<'_>) -> Vec<Finding> {
     let has = |f: &str| history.operations().iter().any(|operation| operation.f() == f);

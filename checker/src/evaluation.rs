@@ -6,12 +6,12 @@
 //! Each check goes through the same steps: it examines the history, accounts for every operation, has its findings verified
 //! and diagnosed, and only then has them put into words. A panic in any step is a bug in growler; the other checks still run.
 
-pub(crate) mod batches;
-pub(crate) mod details;
+pub mod batches;
+pub mod details;
 mod final_state;
 mod lag_or_loss;
 mod naming;
-mod obstacles;
+pub mod obstacles;
 mod part;
 mod plan;
 mod responses;
@@ -76,10 +76,8 @@ pub struct Evaluation {
     cases: Option<Cases>,
     features: FeatureSupport,
     /// Each check's report by name.
-    #[doc(hidden)]
     pub reports: BTreeMap<String, Report>,
     /// Remarks that concern no single check's result.
-    #[doc(hidden)]
     pub remarks: Vec<Note>,
     /// Bugs in growler that the evaluation exposed: panics and wrong proofs.
     pub defects: Vec<String>,

@@ -15,24 +15,22 @@
 //! wrong responses that it explains.
 
 pub(crate) mod absence;
-pub(crate) mod api_parts;
+pub mod api_parts;
 pub(crate) mod cause;
-pub(crate) mod citations;
-pub(crate) mod class;
-pub(crate) mod details;
-#[doc(hidden)]
+pub mod citations;
+pub mod class;
+pub mod details;
 pub mod facts;
 mod narrator;
 mod note;
 mod op;
-pub(crate) mod register_parts;
+pub mod register_parts;
 mod rule_fields;
-pub(crate) mod wording;
+pub mod wording;
 
 pub use facts::Facts;
 pub(crate) use narrator::Narrator;
 pub use note::{Note, NoteKind};
-#[doc(hidden)]
 pub use op::Op;
 use serde::{Deserialize, Serialize};
 
@@ -84,7 +82,6 @@ pub struct Finding {
     pub undiagnosed: bool,
     /// The operation at fault, such as the write that was lost. Absent if none was identified. Findings with the same name, key
     /// and cause are merged.
-    #[doc(hidden)]
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cause: Option<Op>,
     /// The API calls that the operations of the proof made. Absent if they are unknown, or if the diagnosis already names them.
@@ -155,7 +152,6 @@ impl Finding {
 
     /// An unverified finding with the name and proof of `anomaly`, a count of 1, and no check's name yet. The anomaly's
     /// explanation is replaced later, unless `facts` is `Facts::Unstated`.
-    #[doc(hidden)]
     pub fn of(anomaly: Anomaly, facts: impl Into<Facts>) -> Self {
         Self {
             check: String::new(),

@@ -4,21 +4,21 @@
 //! operations, and rejects a malformed history with a [`PairError`] that names the event. [`by_key`] groups operations by
 //! object. [`HistoryBuilder`] builds small histories for tests and examples.
 
-pub(crate) mod binary;
+pub mod binary;
 mod builder;
 mod completions;
 mod event;
 pub(crate) mod fields;
-pub(crate) mod json_line;
-pub(crate) mod key_groups;
+pub mod json_line;
+pub mod key_groups;
 mod memory_limit;
 mod moment;
 mod operation;
 mod overlaps;
-pub(crate) mod paired;
+pub mod paired;
 mod pairing;
-pub(crate) mod payload;
-pub(crate) mod unsent;
+pub mod payload;
+pub mod unsent;
 pub(crate) mod version_index;
 
 pub use builder::HistoryBuilder;
@@ -31,18 +31,15 @@ pub use fields::name::{Name, Names, Reason};
 pub use fields::number::Number;
 pub use fields::observation::Observation;
 pub(crate) use fields::steps::Packed;
-#[doc(hidden)]
 pub use fields::steps::{Scalar, StepPacker};
 pub use fields::timestamp::Timestamp;
 pub use fields::version::Version;
-#[doc(hidden)]
 pub use memory_limit::{Full, Room};
 pub use moment::Moment;
 pub use operation::{
     CONDITION_FAILED, FINAL, INDEX_READ, INDEX_STATUS, Operation, Outcome, POLL, REPLICA_READ, by_key,
 };
 pub(crate) use operation::{INITIAL_NODE, KeyId, OPEN_ACCOUNT, Objects, OpId};
-#[doc(hidden)]
 pub use overlaps::Overlaps;
 pub use paired::History;
 pub(crate) use pairing::has_usable_indexes;

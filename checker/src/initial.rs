@@ -8,7 +8,6 @@
 mod inference;
 pub(crate) mod registers;
 
-#[doc(hidden)]
 pub use inference::held_at_first;
 use serde_json::Value;
 

@@ -29,13 +29,11 @@
 pub(crate) mod budget;
 pub(crate) mod counterexample;
 pub mod general;
-#[doc(hidden)]
 pub mod item;
 mod lifetimes;
 mod merge;
 pub mod modelled;
 pub(crate) mod mutants;
-#[doc(hidden)]
 pub mod online;
 mod precheck;
 pub(crate) mod register;

@@ -31,11 +31,11 @@
 //! assert_eq!(Counter.step(&2, &Op::Read(3)).count(), 0);
 //! ```
 
-pub(crate) mod api;
-pub(crate) mod bank;
+pub mod api;
+pub mod bank;
 mod cart;
 pub mod counter;
-pub(crate) mod descriptor;
+pub mod descriptor;
 mod fencing_token;
 mod global_table;
 mod inference;

@@ -20,7 +20,7 @@
 //! counts only if it is clearly worse. It is measured because old indeterminate operations explain later losses in a
 //! bank, a counter or a queue.
 
-pub(crate) mod ending;
+pub mod ending;
 mod rng;
 mod sampling;
 

@@ -4,17 +4,17 @@
 //! unknown. An invalid one carries [`Anomaly`]s: each has a name, the operations that prove it, and an explanation.
 
 mod annotations;
-pub(crate) mod cases;
-pub(crate) mod collector;
+pub mod cases;
+pub mod collector;
 mod facets;
-pub(crate) mod features;
-pub(crate) mod interim;
+pub mod features;
+pub mod interim;
 mod reach;
 mod report;
 #[cfg(feature = "schema")]
 pub(crate) mod schema;
-pub(crate) mod stats;
-pub(crate) mod status;
+pub mod stats;
+pub mod status;
 pub(crate) mod summands;
 
 use std::collections::BTreeMap;
@@ -22,7 +22,6 @@ use std::collections::BTreeMap;
 pub use annotations::NOT_TESTED;
 pub use facets::{Facets, Share};
 pub use reach::Reach;
-#[doc(hidden)]
 pub use report::Report;
 pub(crate) use report::Usage;
 use serde::{Deserialize, Serialize};
@@ -131,14 +130,12 @@ pub trait Check: Send + Sync {
 
     /// Checks a history like `judge`, but returns the result as data, without explanations. Growler's own checks implement
     /// this, and derive `judge` from it. The default converts the result of `judge`.
-    #[doc(hidden)]
     fn examine(&self, history: &History<'_>, budget: &Budget) -> Report {
         self.judge(history, budget).into()
     }
 
     /// Like `examine`, but also passes findings to the `Interim` as they are made, for a caller that may stop waiting. A check
     /// that keeps working after its first violation implements this. The default only calls `examine`.
-    #[doc(hidden)]
     fn examine_with(
         &self,
         history: &History<'_>,

@@ -3,9 +3,10 @@
 use std::collections::BTreeMap;
 
 use growler_checker::Options;
+use growler_checker::evaluation::Plan;
 use growler_checker::history::{Event, History, HistoryBuilder};
-use growler_checker::internal::{Plan, keep_blind_ends};
 use growler_checker::promise::checks_for;
+use growler_checker::sensitivity::ending::keep_blind_ends;
 use growler_checker::sensitivity::{Sensitivity, SensitivityPlan, shows_as};
 use serde_json::{Value, json};
 

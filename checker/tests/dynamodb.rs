@@ -4,11 +4,12 @@ mod allowing;
 mod causes;
 
 use growler_checker::dynamodb::indexes::Indexes;
+use growler_checker::dynamodb::indexes::backfill::ADDED_INDEX;
 use growler_checker::dynamodb::item::index_key;
+use growler_checker::evaluation::features_of;
 use growler_checker::finding::NoteKind;
 use growler_checker::history::{Consistency, Event, EventType, History, Process};
-use growler_checker::internal::features::FeatureStatus::{Missing, Supported, Undecided};
-use growler_checker::internal::features::{ADDED_INDEX, features_of};
+use growler_checker::verdict::features::FeatureStatus::{Missing, Supported, Undecided};
 use growler_checker::verdict::{Budget, Check, Validity};
 use growler_checker::{Options, checks_for, evaluate};
 use rand::rngs::ChaCha8Rng;

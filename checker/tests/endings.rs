@@ -1,8 +1,8 @@
 //! What a pass needs in every model: possible values, and final reads that succeed and agree.
 
+use growler_checker::evaluation::DISCARDED_RESULT;
 use growler_checker::finding::{Finding, NoteKind};
 use growler_checker::history::{Event, History};
-use growler_checker::internal::DISCARDED_RESULT;
 use growler_checker::verdict::Validity;
 use growler_checker::{Evaluation, Options, evaluate};
 use serde_json::{Value, json};

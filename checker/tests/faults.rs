@@ -1,7 +1,7 @@
 //! The periods of the faults in a history.
 
+use growler_checker::convergence::faults::faults;
 use growler_checker::history::{Event, EventType, Process};
-use growler_checker::internal::faults;
 use serde_json::{Value, json};
 
 #[test]

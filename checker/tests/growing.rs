@@ -2,9 +2,9 @@
 
 use std::collections::BTreeSet;
 
+use growler_checker::evaluation::batches::growing::{Growing, Subject};
 use growler_checker::finding::Finding;
 use growler_checker::history::{Event, History, HistoryBuilder};
-use growler_checker::internal::batches::{Growing, Subject};
 use growler_checker::verdict::Validity;
 use growler_checker::{Options, checks_for, evaluate};
 use rand::rngs::ChaCha8Rng;

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use growler_clock::Moment;
-use growler_results::internal::nodes::Time;
+use growler_results::verdict::node_events::Time;
 
 /// Time since the run began. Copies share the same beginning.
 #[derive(Debug, Clone, Copy)]

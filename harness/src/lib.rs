@@ -89,6 +89,8 @@
 //! `growler-checker` checks histories that you recorded yourself, also against nondeterministic models, and
 //! `growler-results` reads run directories.
 
+#![warn(missing_docs)]
+
 mod campaign;
 mod clean;
 mod cli;
@@ -120,7 +122,7 @@ pub use linked::client::{Client, ClientError, Node, Request, Response};
 pub use linked::model::Model;
 pub use serde_json::{Value, json};
 
-// Released internals, which the binary, the benchmarks and the fuzzer use.
+// For the binary, the benchmarks and the fuzzer.
 #[doc(hidden)]
 pub use {
     campaign::suite::rows_of_suite,
@@ -129,14 +131,11 @@ pub use {
     run::{Counters, Load, Mode},
 };
 
-/// For growler's own tests. Not part of the public interface.
+/// The definition of the command line, from which the manual's reference of options is generated.
 #[doc(hidden)]
-pub mod internal {
-    /// The definition of the command line, from which the manual's reference of options is generated.
-    #[must_use]
-    pub fn command() -> clap::Command {
-        <crate::cli::Cli as clap::CommandFactory>::command()
-    }
+#[must_use]
+pub fn command() -> clap::Command {
+    <cli::Cli as clap::CommandFactory>::command()
 }
 
 /// Runs the `growler` command with the process's own arguments.

@@ -6,7 +6,8 @@ use std::process::ExitCode;
 use std::sync::Arc;
 
 use clap::{Args, Command, FromArgMatches};
-use growler_results::internal::{Layout, Summary};
+use growler_results::summary::data::Summary;
+use growler_results::summary::text::Layout;
 use growler_results::test_file::without_output;
 use growler_results::verdict::{Results, Verdict};
 use growler_results::visible::without_secrets;

@@ -7,7 +7,7 @@ use std::fmt;
 use std::sync::{Arc, OnceLock};
 
 use anyhow::bail;
-use growler_checker::internal::ModelKind;
+use growler_checker::model::descriptor::ModelKind;
 use growler_results::test_file::{PROGRAM, TestFile};
 
 use self::client::AnyClient;

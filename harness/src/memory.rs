@@ -18,7 +18,7 @@ use std::time::Duration;
 pub use allocator::Allocator;
 pub(crate) use allocator::{end_throttling, never_stop_this_thread, suit_pages_to};
 pub(crate) use available::bytes as available;
-use growler_results::internal::WritePermit;
+use growler_results::files::write_permit::WritePermit;
 use parking_lot::Mutex;
 
 use crate::platform::ResidentSize;
@@ -195,7 +195,7 @@ pub(crate) fn no_thread(error: &std::io::Error) -> String {
 
 /// Reads `500MB`, `1.5GiB` or `2g`. A single letter is a power of 1024, as in Docker and Java.
 pub(crate) fn size(text: &str) -> Result<u64, String> {
-    growler_results::internal::values::check_commas(text)?;
+    growler_results::text::values::check_commas(text)?;
     let bytes = || {
         let (number, unit) = text.split_at(text.find(char::is_alphabetic)?);
         let unit = unit.to_ascii_lowercase();
@@ -206,7 +206,7 @@ pub(crate) fn size(text: &str) -> Result<u64, String> {
             "" | "i" | "ib" => 1024.0,
             _ => return None,
         };
-        Some((growler_results::internal::values::number(number)? * base.powi(power)) as u64)
+        Some((growler_results::text::values::number(number)? * base.powi(power)) as u64)
     };
     bytes().filter(|&bytes| bytes > 0).ok_or_else(|| "expected a size such as 500MB or 4GiB".to_owned())
 }

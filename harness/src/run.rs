@@ -45,16 +45,17 @@ use std::time::Duration;
 
 use growler_clock::Heartbeat;
 use growler_nemesis::Plan;
-use growler_nemesis::internal::ScenarioReport;
+use growler_nemesis::scenario::scheduler::ScenarioReport;
+use growler_results::files::phase_kind::PhaseKind;
 use growler_results::history::Recorder;
-use growler_results::internal::PhaseKind;
 use growler_results::run::RunFolder;
 use growler_results::test_file::{Phase, TestFile};
 
 pub(crate) use driver::try_client;
-pub(crate) use dry_run::{Allowance, CAP_FLAGS, Need, sampled_share, shortfall};
-pub(crate) use dry_run::{hourly_outlook, outlook, outlook_of_all, size_warnings};
-pub(crate) use dry_run::{on_aws, watch_permissions};
+pub(crate) use dry_run::{
+    Allowance, CAP_FLAGS, Need, hourly_outlook, on_aws, outlook, outlook_of_all, sampled_share, shortfall,
+    size_warnings, watch_permissions,
+};
 pub(crate) use end::Finished;
 pub(crate) use health::{Access, Listener, Outage, Scope};
 pub use load::{Counters, Load, Mode};

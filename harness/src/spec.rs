@@ -36,10 +36,13 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use growler_nemesis::internal::{FaultFacts, Property, Scenario, ScenarioSettings};
+use growler_nemesis::fault::facts::FaultFacts;
+use growler_nemesis::fault::properties::Property;
+use growler_nemesis::scenario::settings::ScenarioSettings;
+use growler_nemesis::scenario::step::Scenario;
 use growler_nemesis::{Plan, PlanRequest, Recipe};
-use growler_results::internal::Gate;
-use growler_workloads::internal::{CasePlan, Extent};
+use growler_results::baseline::Gate;
+use growler_workloads::case_plan::{CasePlan, Extent};
 use growler_workloads::workload::Description;
 
 use crate::clock::nanoseconds;
@@ -67,8 +70,7 @@ pub(crate) use resolve::check_anomalies;
 pub(crate) use resolve::planner::{LONGEST, missing_crash_points};
 pub(crate) use restores::Restores;
 pub(crate) use seeds::{Seeds, any_seed};
-pub(crate) use target::write_order;
-pub(crate) use target::{Endpoints, NodeState, Store, StoreNode, Target, Topology};
+pub(crate) use target::{Endpoints, NodeState, Store, StoreNode, Target, Topology, write_order};
 pub(crate) use values::{
     KeyPopularity, Trimmed, duration, key_value, listed_name, number, objective, rate, with_number_advice,
 };

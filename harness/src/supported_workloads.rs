@@ -10,8 +10,8 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use growler_checker::promise::Terms;
+use growler_workloads::descriptor::Unrecorded;
 use growler_workloads::dynamodb::Client;
-use growler_workloads::internal::Unrecorded;
 use growler_workloads::tables::{TABLE_WAIT, Tables, Tracker};
 use growler_workloads::workload::{Description, Mode, Options, Popularity, SetUpError, Shape, Workload};
 use tokio::time::timeout;

@@ -44,11 +44,11 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use anyhow::Context;
-use growler_checker::internal::CollectTree;
+use growler_checker::collections::collect_tree::CollectTree;
 use growler_nemesis::Roster;
 use growler_nemesis::cluster::Cluster;
-use growler_results::internal::nodes::{Controller, Exit, ExitKind, NodeEvent, Setting, Time};
 use growler_results::test_file::SystemUnderTest;
+use growler_results::verdict::node_events::{Controller, Exit, ExitKind, NodeEvent, Setting, Time};
 use growler_results::visible::without_secrets;
 use growler_workloads::dynamodb::Endpoint;
 

@@ -248,7 +248,7 @@ fn commands(command: &clap::Command, words: &str) -> Vec<(String, clap::Command)
 #[test]
 fn no_misspelt_option_draws_a_safeguard() {
     let place = Place::new();
-    for (words, command) in commands(&growler::internal::command(), "") {
+    for (words, command) in commands(&growler::command(), "") {
         let options: Vec<_> = command.get_arguments().filter_map(clap::Arg::get_long).collect();
         let own: &[&str] = if command.get_name() == "clean" { &SAFEGUARDS_OF_CLEAN } else { &[] };
         let safeguards = [&SAFEGUARDS, own].concat();

@@ -5,9 +5,12 @@
 use std::path::Path;
 
 use growler_checker::history::History;
+use growler_results::app::AppFolder;
 use growler_results::audit::Audit;
-use growler_results::internal::{AppFolder, Layout, SuiteRuns, Summary};
+use growler_results::suite::runs::SuiteRuns;
 use growler_results::suite::{SuiteFile, SuiteFolder};
+use growler_results::summary::data::Summary;
+use growler_results::summary::text::Layout;
 use growler_results::{Results, RunFolder, read_history, show};
 use serde_json::{Value, json};
 

@@ -1,8 +1,6 @@
 //! Holds the shape of the house: who may import whom, how long a file may be, that every module says what it
 //! is for, that whatever a text points to is there, and that nothing is called done that is not.
 
-mod hidden_items;
-
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 

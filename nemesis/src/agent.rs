@@ -8,18 +8,18 @@
 //! A session has one lease. When that ends, the agent heals everything and exits, so a late request finds nobody to apply it.
 //! The next session needs the node's lock, which the agent and its watchdog hold while they heal.
 
-pub(crate) mod companion_log;
-pub(crate) mod exit_log;
+pub mod companion_log;
+pub mod exit_log;
 #[cfg(target_os = "linux")]
 mod host;
 #[cfg(target_os = "linux")]
 mod lease;
-pub(crate) mod plans;
-pub(crate) mod protocol;
-pub(crate) mod remote_node;
+pub mod plans;
+pub mod protocol;
+pub mod remote_node;
 #[cfg(target_os = "linux")]
-pub(crate) mod server;
-pub(crate) mod session;
-pub(crate) mod traffic;
+pub mod server;
+pub mod session;
+pub mod traffic;
 #[cfg(target_os = "linux")]
-pub(crate) mod watchdog;
+pub mod watchdog;

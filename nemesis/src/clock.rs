@@ -4,7 +4,6 @@
 //! clock differs from the host's; the two sides share only its format. [`ClockPages`] writes the pages, and queries a node's wall
 //! clock to verify that it follows its page.
 
-#[doc(hidden)]
 pub mod page;
 #[cfg(target_os = "linux")]
 pub mod process;

@@ -4,13 +4,13 @@
 //! why. The bundled store, a user's cluster and a bare endpoint all implement these traits.
 
 mod disks;
-pub(crate) mod file_patterns;
+pub mod file_patterns;
 mod impairment;
-pub(crate) mod lease;
+pub mod lease;
 mod shape;
-pub(crate) mod site;
-pub(crate) mod trap;
-pub(crate) mod undone;
+pub mod site;
+pub mod trap;
+pub mod undone;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;

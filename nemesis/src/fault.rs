@@ -6,21 +6,21 @@
 
 mod clock;
 mod custom;
-pub(crate) mod facts;
+pub mod facts;
 pub(crate) mod outage;
-pub(crate) mod properties;
-pub(crate) mod disk {
+pub mod properties;
+pub mod disk {
     pub(super) mod corrupt;
     mod counters;
     pub(crate) mod errors;
-    pub(crate) mod power_loss;
+    pub mod power_loss;
 }
 mod domain;
-pub(crate) mod kind;
-pub(crate) mod membership;
-pub(crate) mod network {
+pub mod kind;
+pub mod membership;
+pub mod network {
     pub(super) mod connection;
-    pub(crate) mod cut_links;
+    pub mod cut_links;
     mod degraded_links;
     pub(super) mod delay;
     mod link_targets;
@@ -29,8 +29,8 @@ pub(crate) mod network {
     pub(super) mod request;
     mod traffic;
 }
-pub(crate) mod process {
-    pub(crate) mod crash_point;
+pub mod process {
+    pub mod crash_point;
     pub(crate) mod kill;
     pub(super) mod pause;
     pub(super) mod restart;
@@ -38,7 +38,7 @@ pub(crate) mod process {
     pub(super) mod stutter;
     pub(super) mod upgrade;
 }
-pub(crate) mod registry;
+pub mod registry;
 mod split;
 mod surge;
 mod targets;

@@ -31,30 +31,25 @@
 //!             └─► events, active faults, the plan with its outcomes
 //! ```
 
-mod agent;
+pub mod agent;
 pub mod clock;
 pub mod cluster;
 mod compat;
 #[cfg(target_os = "linux")]
 pub mod disk;
-#[doc(hidden)]
 pub mod doctor;
 mod draw;
-#[doc(hidden)]
 pub mod fault;
-#[doc(hidden)]
-pub mod internal;
 #[cfg(target_os = "linux")]
 pub mod namespace;
 pub mod network;
 pub mod plan;
 pub mod planner;
-mod platform;
+pub mod platform;
 pub mod process;
 mod roster;
 pub mod run;
-mod scenario;
-#[doc(hidden)]
+pub mod scenario;
 pub mod stage;
 
 pub use clock::{ClockPages, MAX_DRIFT_PPM, WallClockReport};

@@ -4,7 +4,6 @@
 //! proxies need no privileges, and the packet switch between Linux namespaces.
 
 pub mod grudge;
-#[doc(hidden)]
 pub mod proxy;
 #[cfg(target_os = "linux")]
 pub mod switch;

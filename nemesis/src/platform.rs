@@ -8,10 +8,10 @@
 mod linux;
 #[cfg(target_os = "macos")]
 mod macos;
-pub(crate) mod mark;
+pub mod mark;
 pub(crate) mod proc_net;
-pub(crate) mod proc_stat;
-pub(crate) mod server_watch;
+pub mod proc_stat;
+pub mod server_watch;
 #[cfg(target_os = "macos")]
 pub(crate) mod stand_ins;
 

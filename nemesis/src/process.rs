@@ -9,24 +9,23 @@
 
 #[cfg(target_os = "linux")]
 mod container;
-pub(crate) mod kept_log;
-pub(crate) mod listeners;
-pub(crate) mod own_exits;
+pub mod kept_log;
+pub mod listeners;
+pub mod own_exits;
 mod process_tree;
-pub(crate) mod slot;
+pub mod slot;
 mod spawner;
 
 use std::collections::BTreeMap;
 use std::ffi::OsString;
-use std::fmt;
 use std::fs::OpenOptions;
-use std::io;
 use std::net::SocketAddr;
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Stdio};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
+use std::{fmt, io};
 
 use async_trait::async_trait;
 use futures_util::future::join_all;
@@ -110,7 +109,6 @@ pub struct LocalProcesses {
 }
 
 /// Why a node did not start.
-#[doc(hidden)]
 #[derive(Debug)]
 pub struct StartError {
     /// What [`Processes::start`] returns.
@@ -192,7 +190,6 @@ impl LocalProcesses {
     ///
     /// # Errors
     /// The process could not be created, exited, or did not listen in time.
-    #[doc(hidden)]
     pub async fn try_start(&self, node: &str) -> Result<(), StartError> {
         self.start_with(node, AtTimeout::Kill).await
     }
@@ -245,7 +242,6 @@ impl LocalProcesses {
     ///
     /// # Errors
     /// The process is already dead, or survives SIGKILL.
-    #[doc(hidden)]
     pub async fn shut_down_with(
         &self,
         node: &str,

@@ -8,8 +8,8 @@
 mod events;
 mod executor;
 mod leases;
-pub(crate) mod log_trigger;
-pub(crate) mod scenarios;
+pub mod log_trigger;
+pub mod scenarios;
 
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;

@@ -11,23 +11,23 @@
 //! `run::scenarios` connects the scheduler to a cluster.
 
 mod activity;
-pub(crate) mod catalogue;
+pub mod catalogue;
 mod composition;
 mod condition;
-pub(crate) mod crash_sites;
-pub(crate) mod disk_scenarios;
+pub mod crash_sites;
+pub mod disk_scenarios;
 mod execution;
 mod failover_time;
-pub(crate) mod goals;
-pub(crate) mod lag;
-pub(crate) mod messages;
-pub(crate) mod omission;
+pub mod goals;
+pub mod lag;
+pub mod messages;
+pub mod omission;
 mod roles;
-pub(crate) mod scheduler;
-pub(crate) mod settings;
-pub(crate) mod step;
-pub(crate) mod stored_plan;
+pub mod scheduler;
+pub mod settings;
+pub mod step;
+pub mod stored_plan;
 #[cfg(test)]
 mod tests;
-pub(crate) mod topology;
+pub mod topology;
 mod view;

@@ -11,9 +11,10 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
+use growler_nemesis::cluster::file_patterns::FilePatterns;
+use growler_nemesis::cluster::trap::CrashPoints;
 use growler_nemesis::cluster::{Corruption, DiskErrors, Disks};
 use growler_nemesis::disk::{FuseDisks, probe};
-use growler_nemesis::internal::{CrashPoints, FilePatterns};
 use nix::errno::Errno;
 use nix::fcntl::{AT_FDCWD, AtFlags, FallocateFlags, fallocate};
 use nix::sys::statvfs::statvfs;

@@ -11,9 +11,8 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use growler_nemesis::cluster::{CLIENTS, ProcessState, Processes};
-use growler_nemesis::internal::start_sparing_restarts;
 use growler_nemesis::network::{Link, ProxyNetwork};
-use growler_nemesis::process::{LocalProcesses, NodeCommand};
+use growler_nemesis::process::{LocalProcesses, NodeCommand, start_sparing_restarts};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use parking_lot::Mutex;

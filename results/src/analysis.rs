@@ -6,7 +6,7 @@ pub(crate) mod bare_history;
 pub(crate) mod common_traits;
 pub(crate) mod element_reads;
 mod expected_rejections;
-pub(crate) mod finding_context;
+pub mod finding_context;
 pub(crate) mod incidents;
 mod limit;
 pub(crate) mod meaning;

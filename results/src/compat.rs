@@ -15,9 +15,9 @@ mod tests;
 use std::collections::{BTreeMap, BTreeSet};
 
 use growler_checker::Evaluation;
+use growler_checker::collections::collect_tree::CollectTree;
 use growler_checker::finding::{Note, Verification};
-use growler_checker::internal::{CollectTree, Report};
-use growler_checker::verdict::CheckResult;
+use growler_checker::verdict::{CheckResult, Report};
 
 use crate::analysis::objective::Assessment;
 use crate::audit::{Asked, Audit, AuditFile};
@@ -217,7 +217,6 @@ impl Assessment {
 impl Expectations {
     /// Turns the expected anomalies (`--expect`) into allowed ones (`--allow`), so that they need not occur. It is for a history
     /// that could be checked only in part.
-    #[doc(hidden)]
     pub fn relax(&mut self) {
         self.allow.append(&mut self.expect);
     }

@@ -12,8 +12,8 @@
 //! The EDN parser on crates.io is not used: it needs the whole file in one string, which may not fit in memory beside the
 //! events, and counts lines only from where it was called.
 
-pub(crate) mod bounded;
-pub(crate) mod broadcast;
+pub mod bounded;
+pub mod broadcast;
 mod collect;
 mod edn;
 mod export;

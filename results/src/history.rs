@@ -7,10 +7,10 @@
 //! Each fault has two nemesis events, for its injection and its heal. A request for several objects is one operation per
 //! object, each with its own `process` and the same `client`.
 
-pub(crate) mod expected_rejections;
+pub mod expected_rejections;
 mod held_events;
-pub(crate) mod limits;
-pub(crate) mod long;
+pub mod limits;
+pub mod long;
 mod order;
 mod read_error;
 mod reader;
@@ -19,7 +19,7 @@ mod source;
 mod tape;
 mod temporary_file;
 pub(crate) mod timestamp;
-pub(crate) mod writer;
+pub mod writer;
 
 use std::path::{Path, PathBuf};
 

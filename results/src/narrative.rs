@@ -9,11 +9,11 @@
 pub(crate) mod api;
 mod purpose;
 
+use growler_checker::collections::index_sort::IndexSort;
 use growler_checker::dynamodb::global_table::FINAL_READ;
 use growler_checker::dynamodb::restore::{BACKUP, RESTORE, Request, Source};
+use growler_checker::history::payload::CustomCall;
 use growler_checker::history::{Event, INDEX_READ, Operation, Outcome, POLL, REPLICA_READ};
-use growler_checker::internal::CustomCall;
-use growler_checker::internal::IndexSort;
 use growler_checker::verdict::Anomaly;
 use serde_json::Value;
 

@@ -14,8 +14,8 @@ mod facts;
 
 use std::collections::BTreeSet;
 
+use growler_checker::collections::collect_tree::CollectTree;
 use growler_checker::history::{Event, EventType, Process};
-use growler_checker::internal::CollectTree;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 

@@ -13,7 +13,7 @@ mod initial_items;
 mod request;
 mod script;
 mod sequence;
-pub(crate) mod suite;
+pub mod suite;
 #[cfg(test)]
 mod tests;
 

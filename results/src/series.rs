@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use growler_checker::collections::histogram::Histogram;
 use growler_checker::history::{Event, Operation, Outcome};
-use growler_checker::internal::Histogram;
 
 /// The most distinct errors that are counted per function. Further ones count as `OTHER_ERRORS`, because errors that name their
 /// request never repeat.

@@ -9,22 +9,19 @@
 //! One function, `count`, decides how a run counts. The suite's verdict is the most severe of those, by
 //! [`Verdict::combine`](crate::Verdict::combine). This module starts no runs.
 
-pub(crate) mod baselines;
+pub mod baselines;
 mod count;
 mod figure;
 mod file;
 mod folder;
 pub mod junit;
-#[doc(hidden)]
 pub mod map;
 pub(crate) mod notes;
 pub mod page;
-pub(crate) mod runs;
+pub mod runs;
 pub mod summary;
-#[doc(hidden)]
 pub mod table;
 
-#[doc(hidden)]
 pub use count::{Ending, count};
 pub use figure::{Better, Figure, Over, Unit};
 pub use file::{Map, Measured, Merge, Row, Run, Shard, SuiteFile};

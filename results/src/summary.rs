@@ -26,7 +26,7 @@
 // Suites, audits and applications build theirs in their own modules.
 
 mod checks;
-pub(crate) mod data;
+pub mod data;
 pub(crate) mod diagnostic;
 pub(crate) mod diagnostics_file;
 mod findings;
@@ -36,8 +36,8 @@ mod markdown;
 mod next_steps;
 mod operations;
 mod requests;
-pub(crate) mod run;
-pub(crate) mod text;
+pub mod run;
+pub mod text;
 pub(crate) mod wrapping;
 
 use std::fs::OpenOptions;
@@ -79,7 +79,6 @@ pub(crate) fn write_from(
 ///
 /// # Errors
 /// [`RunError::Io`] when it cannot be written.
-#[doc(hidden)]
 pub fn append_to(step_summary: Option<&Path>, text: &str) -> Result<(), RunError> {
     let Some(path) = step_summary else { return Ok(()) };
     let append = OpenOptions::new().create(true).append(true).open(path);

@@ -2,10 +2,10 @@
 
 use std::io;
 
-pub(crate) mod encoding;
-pub(crate) mod escape;
+pub mod encoding;
+pub mod escape;
 pub(crate) mod proof;
-pub(crate) mod redaction;
+pub mod redaction;
 pub mod secrets;
 pub mod values;
 pub mod visible;

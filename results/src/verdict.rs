@@ -7,23 +7,24 @@
 pub(crate) mod busy_time;
 mod contention;
 mod coverage;
+mod decision;
 mod end;
-pub(crate) mod errors;
+pub mod errors;
 mod expectations;
 mod failed_requests;
 pub(crate) mod figures;
 mod final_reads;
 mod findings;
-pub(crate) mod input;
-pub(crate) mod load_coverage;
-pub(crate) mod node_events;
-pub(crate) mod nodes;
-pub(crate) mod outcomes;
+pub mod input;
+pub mod load_coverage;
+pub mod node_events;
+pub mod nodes;
+pub mod outcomes;
 mod placement;
 mod reasons;
 mod results;
 mod sensitivity;
-pub(crate) mod service;
+pub mod service;
 mod standing;
 mod violation_notes;
 
@@ -44,7 +45,6 @@ pub use placement::{CellPlacement, FinalPlacement, PartitionPlacement};
 pub use reasons::Reason;
 pub(crate) use results::counts_by_name;
 pub use results::{Limitation, Results, on_keys};
-#[doc(hidden)]
 pub use sensitivity::{PLACES_MIN, by_kind, within};
 pub(crate) use standing::Standing;
 

@@ -9,15 +9,17 @@ use std::collections::BTreeSet;
 use std::fs;
 
 use growler_checker::anomaly::admits;
+use growler_checker::api::{FailureSignature, StepResult};
+use growler_checker::evaluation::{Finished, Progress, cases_of};
 use growler_checker::finding::{BaselineStatus, Facts, Finding};
-use growler_checker::internal::api::{
-    CaseFailure, CaseOutcome, CaseStatus, Cases, FailureSignature, StepResult, cases_of,
-};
-use growler_checker::internal::features::FeatureStatus;
-use growler_checker::internal::{Finished, Progress, Report};
-use growler_checker::verdict::{Anomaly, Validity};
+use growler_checker::verdict::cases::{CaseFailure, CaseOutcome, CaseStatus, Cases};
+use growler_checker::verdict::features::FeatureStatus;
+use growler_checker::verdict::{Anomaly, Report, Validity};
 use growler_results::Verdict::{Pass, Unknown, Vacuous, Violation};
-use growler_results::internal::{BaselineFile, Digest, Gate, Record, Summary, VerdictInput};
+use growler_results::baseline::{Digest, Gate, Record};
+use growler_results::files::baseline_file::BaselineFile;
+use growler_results::summary::data::Summary;
+use growler_results::verdict::input::VerdictInput;
 use growler_results::verdict::{OpCounts, RunEnd};
 use growler_results::{Results, TestFile, junit};
 use proptest::prelude::*;

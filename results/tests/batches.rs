@@ -1,15 +1,18 @@
 //! A history gives the same results from a temporary file, in batches of any size, as in memory. A prefix raises no false alarm.
 
+use growler_checker::evaluation::Plan;
+use growler_checker::evaluation::batches::{Observer, Standing, Storage, evaluate_stored};
 use growler_checker::history::{Event, EventType, History, HistoryBuilder, Process};
-use growler_checker::internal::Plan;
-use growler_checker::internal::batches::{Observer, Standing, Storage, evaluate_stored};
 use growler_checker::verdict::{Budget, Validity};
 use growler_checker::{Evaluation, Options, evaluate};
+use growler_results::files::recording::{Reading, Recording, RecordingError};
+use growler_results::files::write_permit::WritePermit;
+use growler_results::formats::bounded::Interpretation;
 use growler_results::history::Order;
-use growler_results::internal::{
-    Interpretation, Limits, Operations, Reading, Recording, RecordingError, VerdictInput, WritePermit,
-};
+use growler_results::history::limits::Limits;
+use growler_results::history::long::Operations;
 use growler_results::run::RunFolder;
+use growler_results::verdict::input::VerdictInput;
 use growler_results::verdict::{FailureReason, OpCounts, Results};
 use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};

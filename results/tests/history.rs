@@ -9,8 +9,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use growler_checker::history::{Event, EventType, Number, Process};
+use growler_results::history::writer::hold_for_session;
 use growler_results::history::{RecordError, Recorder, read_history};
-use growler_results::internal::hold_for_session;
 use serde_json::{Value, json};
 
 fn write(process: u64, value: u64) -> Event {

@@ -2,12 +2,15 @@
 
 use std::collections::BTreeSet;
 
+use growler_checker::evaluation::batches::Storage;
+use growler_checker::history::binary::footprint;
 use growler_checker::history::{Event, EventType, History, HistoryBuilder, Number, Process};
-use growler_checker::internal::batches::{Storage, footprint};
 use growler_checker::transactions::{LEVELS, Level, Phenomenon, Within};
 use growler_checker::verdict::Validity;
 use growler_checker::{Evaluation, Options, evaluate};
-use growler_results::internal::{Interpretation, Limits, Reading};
+use growler_results::files::recording::Reading;
+use growler_results::formats::bounded::Interpretation;
+use growler_results::history::limits::Limits;
 use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
 use serde_json::{Value, json};

@@ -5,15 +5,16 @@ use std::path::Path;
 use std::process::Command;
 
 use growler_checker::history::History;
+use growler_results::app::{AppFile, AppFolder};
 use growler_results::audit::Audit;
 use growler_results::comparison::{Options, compare};
-use growler_results::internal::{
-    AppFile, AppFolder, SecretSet, json_file, masked, masked_output, redacted_arguments,
-};
 use growler_results::repro::Repro;
 use growler_results::runs_index::Listing;
 use growler_results::secrets::redacted;
 use growler_results::suite::{self, SuiteFile, SuiteFolder};
+use growler_results::text::escape::json_file;
+use growler_results::text::redaction::known::{SecretSet, masked, masked_output};
+use growler_results::text::redaction::supplied::redacted_arguments;
 use growler_results::{RunFolder, read_history, report};
 use jiff::Timestamp;
 use rand::prelude::*;

@@ -1,6 +1,6 @@
 //! Decisions across the windows of a watch have the error rates that the manual states.
 
-use growler_results::internal::{Decision, SequentialTest};
+use growler_results::analysis::objective::sequential::{Decision, SequentialTest};
 use growler_results::objective::{Status, WindowCounts};
 use growler_results::performance::Metric;
 use rand::rngs::ChaCha8Rng;

@@ -27,5 +27,4 @@ pub use transport::client_limits::Bounds;
 
 #[allow(deprecated)]
 pub use crate::compat::deprecated::serve_connection;
-#[doc(hidden)]
 pub use crate::compat::error;

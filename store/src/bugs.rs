@@ -15,7 +15,6 @@ use self::catalogue::CATALOGUE;
 
 /// A planted bug. [`Bug::info`] describes it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[allow(missing_docs, reason = "the catalogue describes each")]
 pub enum Bug {
     AckBeforeQuorum,
     StaleLeaderRead,

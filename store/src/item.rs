@@ -9,19 +9,16 @@ pub(crate) mod archiving;
 pub(crate) mod composite;
 pub(crate) mod cursor;
 pub(crate) mod definition;
-#[doc(hidden)]
 pub mod entry;
 pub mod extras;
 pub(crate) mod global;
 pub mod index;
 pub mod json;
 pub mod key;
-#[doc(hidden)]
 pub mod nesting;
 pub mod number;
 pub(crate) mod replicas;
 pub mod schema;
-#[doc(hidden)]
 pub mod size;
 pub(crate) mod throughput;
 pub mod value;

@@ -38,21 +38,15 @@ pub mod member;
 pub mod options;
 pub(crate) mod protocol;
 pub(crate) mod raft;
-#[doc(hidden)]
 pub mod route;
-#[doc(hidden)]
 pub mod runtime;
 mod service;
 pub(crate) mod state_machine;
-#[doc(hidden)]
 pub mod store;
 mod tables;
 pub(crate) mod topology;
 pub(crate) mod transactions;
 
-#[doc(hidden)]
-pub use self::{
-    protocol::{command, derived, group, transaction, types, wire},
-    raft::{log_store, network, raft_group},
-    state_machine::{machine, state},
-};
+pub use self::protocol::{command, derived, group, transaction, types, wire};
+pub use self::raft::{log_store, network, raft_group};
+pub use self::state_machine::{machine, state};

@@ -48,19 +48,14 @@ mod cells;
 mod compat;
 mod compile_time;
 pub mod deployment;
-#[doc(hidden)]
 pub mod engine;
-#[doc(hidden)]
 pub mod expression;
-#[doc(hidden)]
-pub mod internal;
 pub mod item;
 pub mod leader;
 pub mod member;
 pub mod migration;
 pub mod mutation;
 pub mod node;
-#[doc(hidden)]
 pub mod partiql;
 pub mod peer;
 pub mod quorum;

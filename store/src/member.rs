@@ -94,7 +94,6 @@ pub struct Plan<O> {
 }
 
 /// No node of the cluster admitted a joining node in time. It is the source of a [`MemberError::Io`].
-#[doc(hidden)]
 #[derive(Debug, thiserror::Error)]
 #[error("cannot join the cluster: {0}")]
 pub struct NotAdmitted(String);

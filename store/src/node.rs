@@ -259,3 +259,12 @@ fn status_of(name: &str, member: Weak<impl member::Member>, clock: Arc<dyn Clock
         status
     })
 }
+
+/// Whether a node has stored anything in this directory. One that cannot be read may hold data, and counts as such.
+#[must_use]
+pub fn has_data(directory: &std::path::Path) -> bool {
+    // Opening would create it.
+    directory.try_exists().unwrap_or(true)
+        && crate::world::HostDisk::open(directory)
+            .map_or(true, |disk| crate::engine::Engine::exists(&disk).unwrap_or(true))
+}

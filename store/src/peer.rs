@@ -25,22 +25,17 @@ use async_trait::async_trait;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
+pub use handshake::Identity;
 pub(crate) use link::Connector;
+pub use link::{Link, Links};
 pub(crate) use listener::MAX_HANDSHAKES;
+pub use listener::serve;
 pub use secret::{Secret, SecretError};
-#[doc(hidden)]
-pub use {
-    handshake::Identity,
-    link::{Link, Links},
-    listener::serve,
-};
 
 /// The version of framing, handshake and bodies. A node rejects peers of another version.
-#[doc(hidden)]
 pub const PROTOCOL: u16 = 6;
 
 /// How long a link with pending calls may receive nothing before its connection counts as dead.
-#[doc(hidden)]
 pub const SILENCE: Duration = Duration::from_millis(500);
 
 /// How long dialling and the handshake may take.
@@ -71,7 +66,6 @@ pub enum CallError {
 }
 
 /// Serves a node's peers.
-#[doc(hidden)]
 #[async_trait]
 pub trait Service: Send + Sync + 'static {
     /// Responds to one request of the peer called `from`. `None` sends no response.

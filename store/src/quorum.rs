@@ -20,15 +20,11 @@
 //!
 //! In released names, a *style* is a replication mode, an *owner* is a replica, and a *stand-in* is a fallback node.
 
-#[doc(hidden)]
 pub mod catalogue;
 mod cluster;
-#[doc(hidden)]
 pub mod hints;
 pub mod member;
-#[doc(hidden)]
 pub mod membership;
-#[doc(hidden)]
 pub mod merkle;
 pub(crate) mod node;
 pub mod options;
@@ -37,16 +33,11 @@ mod peers;
 pub(crate) mod placement;
 pub(crate) mod rebalance;
 pub(crate) mod repair;
-#[doc(hidden)]
 pub mod replica;
 pub(crate) mod requests;
-#[doc(hidden)]
 pub mod ring;
 mod service;
-#[doc(hidden)]
 pub mod store;
 mod tables;
-#[doc(hidden)]
 pub mod version;
-#[doc(hidden)]
 pub mod wire;

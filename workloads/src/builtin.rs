@@ -5,7 +5,7 @@
 //!
 //! To follow a failing case, read `cases/record.rs`, `cases/grouping.rs`, `api/shrinker.rs`, `model/api/cases.rs`.
 
-pub(crate) mod api;
+pub mod api;
 mod append;
 pub(crate) mod bank;
 mod cart;

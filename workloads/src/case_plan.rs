@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use growler_checker::internal::api::FailureRecord;
+use growler_checker::api::FailureRecord;
 
 /// Which cases run, and which of their failures are shrunk. By default the sweep runs, and then random cases.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]

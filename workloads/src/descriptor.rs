@@ -5,7 +5,7 @@
 //! A workload without a binding to DynamoDB is an [`ExternalOnly`].
 
 mod binding;
-pub(crate) mod cost;
+pub mod cost;
 pub(crate) mod promised;
 
 use growler_checker::promise::checks_on_terms;

@@ -8,21 +8,19 @@
 //! session with its own connections, so it never queues behind another. It deliberately shares no code with the bundled
 //! store: a shared parser would hide its own bugs.
 
-pub(crate) mod auth;
+pub mod auth;
 pub mod caps;
 mod client;
 mod error;
-#[doc(hidden)]
 pub mod exchange;
 mod extension;
-pub(crate) mod fault_proxy;
-#[doc(hidden)]
+pub mod fault_proxy;
 pub mod mishaps;
 mod normalization;
 pub mod outcome;
 pub mod request;
 mod response;
-pub(crate) mod transport;
+pub mod transport;
 mod value;
 
 pub use auth::credential_cache::CredentialCache;

@@ -4,14 +4,14 @@
 //! Nothing here does I/O. An [`ExternalWorkload`] turns an operation into a [`Call`] of the [`protocol`], and the
 //! client's [`Reply`] into a completion.
 
-pub(crate) mod optional;
+pub mod optional;
 mod portable;
 pub mod protocol;
 
 use std::sync::LazyLock;
 
+use growler_checker::collections::index_sort::IndexSort;
 use growler_checker::history::{CONDITION_FAILED, EventType, FINAL};
-use growler_checker::internal::IndexSort;
 use growler_checker::verdict::Check;
 use serde_json::{Value, json};
 

@@ -16,10 +16,10 @@ mod popularity;
 mod recent;
 mod regions;
 mod replica_reads;
-pub(crate) mod stale_finals;
+pub mod stale_finals;
 mod sweeps;
 mod transactions;
-pub(crate) mod written_once;
+pub mod written_once;
 
 pub use crate::workload::NOT_A_REPLICA;
 pub(crate) use catch_up::PAUSE;

@@ -111,7 +111,6 @@ impl Policy {
     }
 
     /// The same for the windows of a watch, which remove their items from the table that they share.
-    #[doc(hidden)]
     #[must_use]
     pub fn for_windows(mut self) -> Self {
         if let Some(tables) = self.statement.first_mut() {

@@ -4,7 +4,7 @@
 //! one in all if it reports none. A system has recovered when it serves everything that the workload needs ([`Service`]):
 //! one that accepts writes and rejects every read leaves nothing to check.
 
-pub(crate) mod single_node;
+pub mod single_node;
 
 use std::collections::BTreeMap;
 

@@ -1,5 +1,5 @@
 //! Set-up and tear-down of a workload: errors, retries, and detection of the optional features of a server.
 
-pub(crate) mod error;
+pub mod error;
 pub(crate) mod features;
 pub(crate) mod retry;

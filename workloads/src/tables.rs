@@ -17,16 +17,14 @@ mod tracker;
 
 use std::borrow::Cow;
 
+use growler_checker::api;
 use growler_checker::dynamodb::call::Schema;
 use growler_checker::dynamodb::item::Layout;
-use growler_checker::internal::api;
-use growler_checker::internal::features::TRIES;
+use growler_checker::verdict::features::TRIES;
 use serde::Serialize;
 
-#[doc(hidden)]
 pub use backups::{Backup, backups, remove_backup};
 pub(crate) use backups::{Copies, enable_recovery};
-#[doc(hidden)]
 pub use leftovers::{Left, items, list, made_at, remove, remove_items};
 pub(crate) use owned::add_index;
 pub(crate) use regions::Replicated;

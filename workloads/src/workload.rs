@@ -11,7 +11,7 @@
 //!
 //! A generator is a pure function of its seed, and of the clock and completions that it is given. It never blocks.
 
-pub(crate) mod shape;
+pub mod shape;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -138,7 +138,6 @@ pub trait Executor: Send + Sync {
     fn arrives_again(&self, op: &Invocation) -> bool;
 
     /// Identifies the session that served the last operation, if the system has sessions.
-    #[doc(hidden)]
     fn session(&self) -> Option<u64> {
         None
     }
@@ -357,7 +356,6 @@ pub trait Generator: Send {
     }
 
     /// The races that it provokes, if any.
-    #[doc(hidden)]
     fn races(&self) -> Option<&dyn crate::race_source::RaceSource> {
         None
     }

@@ -140,7 +140,6 @@ pub fn diagnose(history: &History<'_>, result: &mut CheckResult) {
 
 /// Renames the `findings` whose cause is known, and attaches the API calls of their proofs to the others. Does nothing if the
 /// history records no API calls.
-#[doc(hidden)]
 pub fn diagnose_findings(history: &History<'_>, findings: &mut [Finding]) {
     if !findings.is_empty()
         && let Some(diagnoser) = Diagnoser::new(history.operations())

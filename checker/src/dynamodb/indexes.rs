@@ -10,7 +10,7 @@
 //! An entry that outlives its item is an `orphaned-index-entry`. An item whose index key changes may be missed or repeated
 //! between pages. If it vanishes from a single page, that is a warning without `--strict-indexes`.
 
-pub(crate) mod backfill;
+pub mod backfill;
 mod cursor;
 mod entries;
 mod lag;

@@ -22,7 +22,7 @@
 
 mod across_keys;
 mod divisibility;
-pub(crate) mod growing;
+pub mod growing;
 mod merge;
 mod prefix;
 mod sample;

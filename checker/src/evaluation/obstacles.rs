@@ -11,7 +11,6 @@ use crate::verdict::status::CheckStatus;
 
 /// One reason why a history does not pass.
 #[derive(Debug, Clone)]
-#[allow(missing_docs, reason = "internal, and the names of the fields suffice")]
 pub enum Obstacle<'e> {
     /// An anomaly that is not permitted, and that no verifier refuted.
     Finding(&'e Finding),

@@ -4,8 +4,6 @@
 //!
 //! An operation is the index of its invocation. Lists are cut to what a diagram shows.
 
-#![allow(missing_docs, reason = "internal, and most names suffice")]
-
 use std::collections::BTreeMap;
 use std::fmt;
 

@@ -38,7 +38,7 @@ macro_rules! families {
             /// The check gave only a sentence, as a user's own check does.
             #[default]
             Unstated,
-            $(#[doc(hidden)] $variant($facts)),*
+            $($variant($facts)),*
         }
 
         $(impl From<$facts> for Facts {

@@ -106,7 +106,6 @@ macro_rules! facts {
         $(#[$meta])*
         #[derive(Debug, Clone, PartialEq, serde::Serialize)]
         #[serde(tag = "rule", rename_all = "kebab-case")]
-        #[allow(missing_docs, reason = "internal, and most names suffice")]
         pub enum $name {
             $($(#[$variant_meta])* $variant { $($(#[$($field_meta)*])* $field: $type),* }),*
         }
@@ -144,7 +143,6 @@ macro_rules! facts {
     ($(#[$meta:meta])* struct $name:ident { $($(#[$field_meta:meta])* $field:ident: $type:ty),* $(,)? } $($rest:tt)*) => {
         $(#[$meta])*
         #[derive(Debug, Clone, PartialEq, serde::Serialize, serde::Deserialize)]
-        #[allow(missing_docs, reason = "internal, and most names suffice")]
         pub struct $name {
             $($(#[$field_meta])* pub $field: $type),*
         }
@@ -161,7 +159,6 @@ macro_rules! facts {
         $(#[$meta])*
         #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, serde::Serialize, serde::Deserialize)]
         #[serde(rename_all = "kebab-case")]
-        #[allow(missing_docs, reason = "internal, and most names suffice")]
         pub enum $name {
             $($(#[$variant_meta])* $variant),*
         }

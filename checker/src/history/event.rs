@@ -244,7 +244,6 @@ impl Event {
 
     /// The same event in less memory: a request or response of the model `api` is kept as JSON text, not as a parsed
     /// value.
-    #[doc(hidden)]
     #[must_use]
     pub fn compacted(self) -> Self {
         let text = is_request(&self.f).then(|| serde_json::value::to_raw_value(&self.value).ok()).flatten();

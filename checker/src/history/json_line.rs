@@ -4,7 +4,7 @@
 //! absent rare fields cost nothing. The order of the written fields is part of the format, because recorded histories are
 //! compared byte for byte.
 
-pub(crate) mod numbers;
+pub mod numbers;
 mod scanner;
 mod values;
 

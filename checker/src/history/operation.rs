@@ -46,7 +46,6 @@ pub struct Operation<'h> {
 pub const REPLICA_READ: &str = "replica-read";
 
 /// The `via` of a read that the test marked as final.
-#[doc(hidden)]
 pub const FINAL: &str = "final";
 
 /// The function that creates an account of a bank, with its first balance.

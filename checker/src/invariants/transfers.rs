@@ -44,7 +44,7 @@ mod problem;
 mod recheck;
 mod search;
 mod sensitivity;
-pub(crate) mod serial;
+pub mod serial;
 mod serial_search;
 mod state;
 mod subsets;

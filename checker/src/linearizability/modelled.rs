@@ -122,7 +122,6 @@ use crate::verdict::{Budget, Check, Report, Usage, judge_by_examining};
 pub trait Vocabulary: Model<Op: Send + Sync> + Send + Sync {
     /// What the objects of a built-in model are, which selects the rules that trace a violation to its cause. A custom
     /// model has none, whatever its name: its findings are named only by [`Vocabulary::unexplained`].
-    #[doc(hidden)]
     const OBJECT_KIND: Option<ObjectKind> = None;
 
     /// The model's name. A custom model must not use the name of a built-in one.
@@ -175,25 +174,21 @@ pub trait Vocabulary: Model<Op: Send + Sync> + Send + Sync {
 
     /// Whether a step may be a request to another process. If so, the work after an object's first search gets only a small
     /// budget, and `decide`, `tighten` and `narrowed` are not used.
-    #[doc(hidden)]
     fn has_slow_steps(&self) -> bool {
         false
     }
 
     /// Announces [slow steps](Self::has_slow_steps) that the search is about to take.
-    #[doc(hidden)]
     fn prefetch(&self, _steps: NextSteps<'_, Self::State, Self::Op>) {}
 
     /// The indices of the jobs at fault in violations with the anomaly name `kind`, as far as one pass finds them. Once enough
     /// violations of that kind are listed, these are counted without proofs.
-    #[doc(hidden)]
     fn at_fault(&self, _jobs: &[Job<Self::Op>], _kind: &str) -> Vec<usize> {
         Vec::new()
     }
 
     /// Returns a test of whether a weakened call can help to order the `strong` calls, which are those that are not
     /// weakened. The search for a proof omits the weakened calls that cannot.
-    #[doc(hidden)]
     fn can_help(&self, _strong: &[&Self::Op]) -> impl Fn(&Self::Op) -> bool {
         |_| true
     }

@@ -1,8 +1,10 @@
 //! Histories of cases: their outcomes, counterexamples and groups.
 
 use growler_checker::Evaluation;
+use growler_checker::api::StepResult;
+use growler_checker::evaluation::cases_of;
 use growler_checker::history::Names;
-use growler_checker::internal::api::{CaseStatus, StepResult, cases_of};
+use growler_checker::verdict::cases::CaseStatus;
 use serde_json::{Value, json};
 
 use super::notation::{history, operation};

@@ -1,9 +1,9 @@
 //! `api-concurrent` against an oracle that tries every order, and has its own idea of what each request does.
 
+use growler_checker::evaluation::features_of;
 use growler_checker::history::EventType;
-use growler_checker::internal::features::FeatureStatus::{Missing, Supported, Undecided};
-use growler_checker::internal::features::features_of;
 use growler_checker::verdict::Validity;
+use growler_checker::verdict::features::FeatureStatus::{Missing, Supported, Undecided};
 use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
 use serde_json::json;

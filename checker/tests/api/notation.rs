@@ -3,8 +3,8 @@
 //! A step is `REQUEST => RESPONSE`. Values are plain JSON, unless they name their type, as `{"SS": ["x"]}` does. `"$a.b[0]"` is
 //! a path. A key is the number `sk`, and an item with `sk` is in the partition `p`.
 
+use growler_checker::api::Request;
 use growler_checker::history::{Event, Names};
-use growler_checker::internal::api::Request;
 use serde_json::{Value, json};
 
 pub(super) fn parse(text: &str) -> Value {

@@ -1,8 +1,9 @@
 //! A violation outlasts every limit, and shrinking its proof stays cheap.
 
+use growler_checker::evaluation::{Finished, Obstacle, Plan, Progress, obstacles};
 use growler_checker::finding::Finding;
 use growler_checker::history::{Event, History, HistoryBuilder};
-use growler_checker::internal::{Finished, Obstacle, Plan, Progress, Report, obstacles};
+use growler_checker::verdict::Report;
 use growler_checker::{Options, anomaly};
 use serde_json::json;
 

@@ -2,8 +2,9 @@
 
 use std::collections::BTreeSet;
 
+use growler_checker::dynamodb::error_class::ClientFailure;
+use growler_checker::history::unsent::was_never_sent;
 use growler_checker::history::{Event, HistoryBuilder, pair};
-use growler_checker::internal::{ClientFailure, was_never_sent};
 use growler_checker::{Evaluation, Options};
 use serde_json::{Value, json};
 

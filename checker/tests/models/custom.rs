@@ -1,9 +1,9 @@
 //! A model that is not in the catalogue is checked, and no rule of a built-in model is applied to it.
 
+use growler_checker::evaluation::Plan;
 use growler_checker::finding::Verification;
 use growler_checker::history::{History, HistoryBuilder, Operation, Outcome};
 use growler_checker::initial::{Begun, held_at_first};
-use growler_checker::internal::Plan;
 use growler_checker::linearizability::modelled::{Modelled, Names, Said, Vocabulary, VocabularyError, Weak};
 use growler_checker::model::{Model, catalogue};
 use growler_checker::verdict::Validity;

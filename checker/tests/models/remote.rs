@@ -4,9 +4,9 @@ use std::collections::HashSet;
 use std::sync::Mutex;
 
 use growler_checker::history::{Operation, Outcome};
-use growler_checker::internal::NextSteps;
 use growler_checker::linearizability::modelled::{Names, Said, Vocabulary, VocabularyError, Weak};
 use growler_checker::model::Model;
+use growler_checker::specification::NextSteps;
 
 /// A result of 0 stands for null, and none for any.
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]

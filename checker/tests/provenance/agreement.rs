@@ -4,10 +4,9 @@ use std::collections::BTreeMap;
 
 use growler_checker::evidence::provenance::verify_all;
 use growler_checker::history::{Event, History};
-use growler_checker::internal::Report;
 use growler_checker::model::catalogue as models;
 use growler_checker::promise::{catalogue as promises, checks_for};
-use growler_checker::verdict::{Anomaly, Budget, Check, Validity};
+use growler_checker::verdict::{Anomaly, Budget, Check, Report, Validity};
 use growler_checker::{anomaly, model};
 
 use super::random;

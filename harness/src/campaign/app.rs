@@ -32,9 +32,9 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use growler_results::internal::{AppFile, AppFolder, Baseline};
+use growler_results::app::{AppFile, AppFolder, Baseline};
 use growler_results::verdict::Verdict;
-use growler_workloads::internal::{Effect, Kind, Policy, Precedent, Rule, Survey};
+use growler_workloads::deviation::{Effect, Kind, Policy, Precedent, Rule, Survey};
 
 pub(crate) use allowance::Allowance;
 pub(crate) use backend::{Backend, store_settings};

@@ -37,8 +37,8 @@ use std::path::Path;
 
 use anyhow::{Context, anyhow};
 use growler_results::Results;
-use growler_results::internal::decode_text;
 use growler_results::suite::{Row, Run, Shard, SuiteFile};
+use growler_results::text::encoding::decode_text;
 
 pub(crate) use dry_run::outlook;
 pub(crate) use file::{RESERVED, Seeds};

@@ -5,7 +5,8 @@ use std::path::PathBuf;
 use std::process::Command;
 
 use clap::Args;
-use growler_nemesis::internal::{serve_agent, watch_agent};
+use growler_nemesis::agent::server::serve_agent;
+use growler_nemesis::agent::watchdog::watch_agent;
 use growler_results::verdict::Verdict;
 
 use crate::error::{Blame, CommandError};

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use anyhow::anyhow;
 use clap::{Args, value_parser};
-use growler_results::internal::Summary;
 use growler_results::schema::Versioned;
+use growler_results::summary::data::Summary;
 use growler_results::verdict::Verdict;
 
 use crate::campaign::app::{Allowance, AppTest, Application, Gate, kinds, take_unrecorded};

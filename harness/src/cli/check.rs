@@ -16,19 +16,23 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, ensure};
 use clap::Args;
+use growler_checker::accounting::impossible_values::without_impossible_values;
+use growler_checker::evaluation::Plan;
 use growler_checker::finding::Note;
 use growler_checker::history::{Event, History, Operation};
-use growler_checker::internal::{ModelKind, Plan, without_impossible_values};
 use growler_checker::linearizability::HistoryError;
 use growler_checker::model::InferError;
+use growler_checker::model::descriptor::ModelKind;
 use growler_checker::transactions::Isolation;
 use growler_checker::verdict::{Check, CheckResult, Validity};
 use growler_checker::{Evaluation, Options, dynamodb};
+use growler_results::app::AppFolder;
+use growler_results::files::directory::ResultDirectory;
+use growler_results::files::recording::{Reading, Recording, RecordingError};
 use growler_results::formats::Format;
+use growler_results::formats::bounded::{Imported, Interpretation};
 use growler_results::history::Order;
-use growler_results::internal::{
-    AppFolder, Imported, Interpretation, Limits, Reading, Recording, RecordingError, ResultDirectory,
-};
+use growler_results::history::limits::Limits;
 use growler_results::objective::{Assessment, Objective};
 use growler_results::schema::Versioned;
 use growler_results::verdict::{Expectations, Results, Verdict};
@@ -40,7 +44,8 @@ use tracing::info;
 use crate::error::{Blame, CommandError};
 use crate::judge::model_command::{self, ModelCommand};
 use crate::judge::{Checked, Checks, Loaded, durability, reading_progress, recorded_terms};
-use crate::linked::{self, model::CustomModel};
+use crate::linked::model::CustomModel;
+use crate::linked::{self};
 use crate::memory::{MemoryLimit, suit_pages_to};
 use crate::spec::{Bounds, What, check_anomalies};
 use crate::terminal::say;

@@ -4,7 +4,7 @@ use clap::Args;
 use growler_checker::promise::Terms;
 use growler_results::formats::Format;
 use growler_results::verdict::Verdict;
-use growler_workloads::internal::{case_requests, sweep_ids};
+use growler_workloads::builtin::api::{case_requests, sweep_ids};
 use growler_workloads::workload::Description;
 use serde_json::Value;
 
@@ -92,7 +92,7 @@ fn rows(what: What) -> serde_json::Result<Vec<Value>> {
         What::Anomalies => serde_json::to_value(growler_checker::anomaly::catalogue())?,
         What::Bugs => serde_json::to_value(growler_store::bugs::catalogue())?,
         What::Settings => serde_json::to_value(growler_store::node::settings())?,
-        What::Deviations => serde_json::to_value(growler_workloads::internal::Kind::ALL)?,
+        What::Deviations => serde_json::to_value(growler_workloads::deviation::Kind::ALL)?,
         What::Formats => serde_json::to_value(Format::all().map(Format::info).collect::<Vec<_>>())?,
         What::Cases => sweep_ids().map(case).collect(),
     };

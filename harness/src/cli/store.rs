@@ -17,12 +17,11 @@ use anyhow::{Context, anyhow, ensure};
 use clap::{Args, Subcommand};
 use growler_nemesis::cluster::Cluster;
 use growler_results::verdict::Verdict;
-use growler_store::internal::has_data;
 use growler_store::migration::migrate;
-use growler_store::node::Style;
+use growler_store::node::{Style, has_data};
 use growler_store::world::HostDisk;
+use growler_workloads::deviation::Precedent;
 use growler_workloads::dynamodb::Endpoint;
-use growler_workloads::internal::Precedent;
 use tokio::runtime::Builder;
 
 use self::manifest::Manifest;

@@ -1,8 +1,8 @@
 //! `growler test`: runs one test.
 
 use clap::Args;
-use growler_results::internal::Summary;
 use growler_results::schema::Versioned;
+use growler_results::summary::data::Summary;
 use growler_results::verdict::Verdict;
 
 use crate::error::{Blame, CommandError};

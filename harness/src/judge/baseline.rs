@@ -9,14 +9,16 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use growler_checker::Evaluation;
+use growler_checker::evaluation::cases_of;
+use growler_checker::finding::facts::api::ApiFacts;
 use growler_checker::finding::{Facts, Finding};
-use growler_checker::internal::api::{CaseStatus, cases_of};
-use growler_checker::internal::facts::api::ApiFacts;
-use growler_results::internal::{BaselineFile, Gate, Planner, Record, case_outcomes};
+use growler_checker::verdict::cases::CaseStatus;
+use growler_results::baseline::{Gate, Planner, Record, case_outcomes};
+use growler_results::files::baseline_file::BaselineFile;
 use growler_results::run::RunError;
 use growler_results::test_file::command_line;
 use growler_results::{Results, TestFile, Verdict};
-use growler_workloads::internal::is_hazard;
+use growler_workloads::builtin::api::is_hazard;
 
 use crate::spec::{Arguments, PLAN_SCENARIOS, is_pattern, sweep_of};
 use crate::terminal::counted;

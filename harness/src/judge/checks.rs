@@ -7,12 +7,13 @@ use std::path::{Path, PathBuf};
 use std::pin::pin;
 
 use growler_checker::Evaluation;
+use growler_checker::evaluation::batches::{Observer, Standing, Storage, evaluate_stored};
+use growler_checker::evaluation::{Finished, Plan, Progress};
 use growler_checker::finding::{Note, NoteKind};
 use growler_checker::history::History;
-use growler_checker::internal::batches::{Observer, Standing, Storage, evaluate_stored};
-use growler_checker::internal::{Finished, ModelKind, Plan, Progress, Report};
-use growler_checker::verdict::Budget;
-use growler_results::internal::LongHistory;
+use growler_checker::model::descriptor::ModelKind;
+use growler_checker::verdict::{Budget, Report};
+use growler_results::history::long::LongHistory;
 use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep};

@@ -4,7 +4,8 @@ use std::cell::Cell;
 use std::time::{Duration, Instant};
 
 use growler_checker::history::{History, PairError};
-use growler_results::internal::{LongHistory, Operations, Recording};
+use growler_results::files::recording::Recording;
+use growler_results::history::long::{LongHistory, Operations};
 
 /// The time between two progress messages.
 pub(super) const SAID_EVERY: Duration = Duration::from_secs(10);

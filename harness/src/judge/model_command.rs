@@ -29,11 +29,13 @@ use std::collections::BTreeSet;
 use std::sync::{Arc, OnceLock};
 
 use growler_checker::finding::Note;
+use growler_checker::history::payload::CustomCall;
 use growler_checker::history::{History, Operation, Outcome};
-use growler_checker::internal::{CustomCall, Interim, NextSteps, Report};
 use growler_checker::linearizability::modelled::{Modelled, Names, Said, Vocabulary, VocabularyError, Weak};
 use growler_checker::model::Model;
-use growler_checker::verdict::{Budget, Check, CheckResult};
+use growler_checker::specification::NextSteps;
+use growler_checker::verdict::interim::Interim;
+use growler_checker::verdict::{Budget, Check, CheckResult, Report};
 use parking_lot::Mutex;
 
 use self::connection::{Call, Connection, State};

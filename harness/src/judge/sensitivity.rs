@@ -12,10 +12,13 @@ use std::ops::Range;
 use std::time::Instant;
 
 use growler_checker::anomaly::{FRACTURED_READ, LOST_UPDATE, LOST_WRITE, STALE_READ};
+use growler_checker::collections::index_sort::IndexSort;
+use growler_checker::evaluation::Plan;
+use growler_checker::evaluation::batches::{Batch, Divisibility, Storage};
 use growler_checker::finding::Finding;
+use growler_checker::history::paired::with_write_only_periods;
 use growler_checker::history::{Event, History, pair};
-use growler_checker::internal::batches::{Batch, Divisibility, Storage};
-use growler_checker::internal::{IndexSort, Plan, with_write_only_periods, without_end};
+use growler_checker::sensitivity::ending::without_end;
 use growler_checker::sensitivity::{AMID_WRITES, Sensitivity, SensitivityPlan};
 use growler_checker::transactions::{self, Isolation, Level, Phenomenon, Within};
 use growler_checker::verdict::{Anomaly, Check};

@@ -9,7 +9,7 @@ use growler_checker::durability::{Durability, FinalPhase};
 use growler_checker::history::Rules;
 use growler_checker::promise::{EVENTUAL, Terms};
 use growler_checker::verdict::Check;
-use growler_results::internal::PhaseKind;
+use growler_results::files::phase_kind::PhaseKind;
 use growler_results::test_file::TestFile;
 
 use crate::spec::{Arguments, Bounds, Endpoints, Target, TestSpec, duration, write_order};

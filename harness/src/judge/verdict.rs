@@ -5,11 +5,11 @@
 use growler_checker::Evaluation;
 use growler_checker::anomaly::admits;
 use growler_checker::finding::Note;
-use growler_checker::internal::Report;
 use growler_checker::promise::canonical;
-use growler_results::internal::VerdictInput;
-use growler_results::internal::nodes::ServiceVerdict;
+use growler_checker::verdict::Report;
 use growler_results::objective::Assessment;
+use growler_results::verdict::input::VerdictInput;
+use growler_results::verdict::service::ServiceVerdict;
 use growler_results::verdict::{Expectations, Results, Verdict};
 use growler_results::{RecordedRun, TestFile};
 

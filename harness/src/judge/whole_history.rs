@@ -3,9 +3,9 @@
 //! A long history of any other workload can be checked in *batches*, each of which holds some of its keys. `promise` is the
 //! consistency model, and `Terms` are the further assumptions and bounds of the checks.
 
-use growler_checker::internal::batches::Divisibility;
+use growler_checker::evaluation::batches::Divisibility;
 use growler_checker::promise::{Terms, checks_on_terms};
-use growler_workloads::internal::descriptor;
+use growler_workloads::registry::descriptor;
 use growler_workloads::workload::Description;
 
 /// Whether a verdict needs the whole history at once, so that it cannot be checked in batches. A custom model never

@@ -6,13 +6,15 @@ use std::sync::Arc;
 use anyhow::bail;
 use growler_checker::dynamodb::global_table::FINAL_READ;
 use growler_checker::dynamodb::restore::{BACKUP, RESTORE};
+use growler_checker::evaluation::Plan;
+use growler_checker::history::payload::CustomCall;
 use growler_checker::history::{
     History, INDEX_READ, INDEX_STATUS, Operation, Outcome, POLL, REPLICA_READ, TRANSACTION,
 };
-use growler_checker::internal::{CustomCall, ModelKind, Plan};
 use growler_checker::linearizability::modelled::{Modelled, Names, Said, Vocabulary, VocabularyError, Weak};
+use growler_checker::model::descriptor::ModelKind;
 use growler_checker::verdict::Check;
-use growler_results::internal::values::is_name_character;
+use growler_results::text::values::is_name_character;
 use growler_workloads::workload::Description;
 use serde_json::Value;
 

@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use anyhow::anyhow;
 use growler_nemesis::Plan;
-use growler_nemesis::internal::Property;
+use growler_nemesis::fault::properties::Property;
 use growler_nemesis::stage::Capability;
 use growler_store::node::besides_clients;
 use growler_workloads::probe::KEYS_TRIED;

@@ -19,11 +19,12 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use growler_checker::finding::Note;
 use growler_checker::history::Event;
-use growler_checker::internal::features::FeatureSupport;
 use growler_checker::verdict::Check;
+use growler_checker::verdict::features::FeatureSupport;
 use growler_nemesis::cluster::Cluster;
-use growler_results::internal::nodes::{RequestError, Round};
 use growler_results::verdict::Limitation;
+use growler_results::verdict::errors::RequestError;
+use growler_results::verdict::node_events::Round;
 pub(crate) use growler_workloads::dynamodb::CapReached;
 use growler_workloads::workload::{Executor, Generator, Service};
 

@@ -14,8 +14,11 @@ mod scenarios;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use growler_workloads::internal::{Spending, TableKind, sweep_ids, table_kind};
+use growler_workloads::builtin::api::sweep_ids;
+use growler_workloads::descriptor::TableKind;
+use growler_workloads::descriptor::cost::Spending;
 use growler_workloads::permissions::{Policy, actions};
+use growler_workloads::registry::table_kind;
 use growler_workloads::workload::Description;
 
 use crate::clock::nanoseconds;

@@ -11,12 +11,14 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use growler_checker::Evaluation;
+use growler_checker::collections::collect_tree::CollectTree;
+use growler_checker::evaluation::Plan;
 use growler_checker::finding::{Finding, Note, NoteKind};
 use growler_checker::history::{History, pair};
-use growler_checker::internal::{CollectTree, Plan, Report, keep_blind_ends};
-use growler_checker::verdict::{Check, Validity};
+use growler_checker::sensitivity::ending::keep_blind_ends;
+use growler_checker::verdict::{Check, Report, Validity};
 use growler_results::exchanges::{self, ExchangeLog, ExchangesFile};
-use growler_results::internal::Recording;
+use growler_results::files::recording::Recording;
 use growler_results::objective::Assessment;
 use growler_results::verdict::{Results, RunEnd, Verdict};
 use growler_results::{RecordedRun, RunFolder};

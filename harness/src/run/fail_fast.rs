@@ -19,10 +19,10 @@ use std::sync::mpsc::{Receiver, SyncSender, TrySendError, sync_channel};
 use std::time::Duration;
 
 use growler_checker::checks_for;
+use growler_checker::evaluation::batches::growing::{Growing, Subject};
 use growler_checker::history::{Event, Key};
-use growler_checker::internal::batches::{Growing, Subject};
 use growler_checker::verdict::{Check, CheckResult, Validity};
-use growler_nemesis::internal::Property;
+use growler_nemesis::fault::properties::Property;
 use parking_lot::Mutex;
 use tokio::sync::{oneshot, watch};
 

@@ -13,8 +13,10 @@ pub(super) mod omissions;
 
 use std::time::Duration;
 
+use growler_nemesis::agent::plans::fit_to_agents;
 use growler_nemesis::cluster::Cluster;
-use growler_nemesis::internal::{FaultFacts, Property, fit_to_agents};
+use growler_nemesis::fault::facts::FaultFacts;
+use growler_nemesis::fault::properties::Property;
 use growler_nemesis::{Capability, Plan, PlannedFault};
 use rand::SeedableRng;
 use rand::rngs::ChaCha8Rng;

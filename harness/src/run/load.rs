@@ -38,12 +38,12 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use growler_checker::history::{Event, EventType, Name, Number};
-use growler_nemesis::internal::Served;
 use growler_nemesis::run::Outage;
+use growler_nemesis::scenario::messages::Served;
 use growler_nemesis::stage::FaultId;
 use growler_results::history::Recorder;
 use growler_workloads::dynamodb::exchange;
-use growler_workloads::internal::StaleFinals;
+use growler_workloads::generator::stale_finals::StaleFinals;
 use growler_workloads::workload::{BACK_OFF, Completion, Context, Executor, Generator, Invocation, Next};
 use parking_lot::Mutex;
 use tokio::sync::{Notify, mpsc, watch};

@@ -19,11 +19,12 @@ use std::time::Duration;
 use growler_checker::convergence::replicas::SETTLE;
 use growler_checker::finding::{Note, NoteKind};
 use growler_checker::history::Event;
-use growler_nemesis::internal::Property;
-use growler_results::internal::PhaseKind;
-use growler_results::internal::nodes::{NodeEvent, Time};
+use growler_nemesis::fault::properties::Property;
+use growler_results::files::phase_kind::PhaseKind;
 use growler_results::test_file::{Pacing, StoppedEarly};
-use growler_workloads::internal::{TableKind, table_kind};
+use growler_results::verdict::node_events::{NodeEvent, Time};
+use growler_workloads::descriptor::TableKind;
+use growler_workloads::registry::table_kind;
 use tokio::task::JoinSet;
 
 use self::nemesis::NemesisTask;

@@ -5,9 +5,11 @@
 
 use growler_checker::finding::{Note, NoteKind};
 use growler_nemesis::Plan;
-use growler_nemesis::internal::{FaultFacts, discarded_anything};
-use growler_results::internal::nodes::{NodeEvent, NodeVerdict, Time};
-use growler_results::internal::undone_before_outage;
+use growler_nemesis::fault::disk::power_loss::discarded_anything;
+use growler_nemesis::fault::facts::FaultFacts;
+use growler_results::analysis::finding_context::undone_before_outage;
+use growler_results::verdict::node_events::{NodeEvent, Time};
+use growler_results::verdict::nodes::NodeVerdict;
 
 /// A note on the power losses that discarded no data, if there are any. Either the system syncs every write, or the fault missed
 /// its writes.

@@ -2,12 +2,12 @@
 
 use std::collections::BTreeSet;
 
-use growler_checker::internal::CollectTree;
+use growler_checker::collections::collect_tree::CollectTree;
 use growler_nemesis::PlannedFault;
 use growler_nemesis::cluster::CLIENTS;
-use growler_nemesis::internal::FaultFacts;
+use growler_nemesis::fault::facts::FaultFacts;
 use growler_nemesis::stage::Capability;
-use growler_results::internal::nodes::Reach;
+use growler_results::verdict::node_events::Reach;
 
 use crate::spec::{TestSpec, needs};
 

@@ -8,10 +8,13 @@ use std::time::Duration;
 
 use growler_checker::finding::{Note, NoteKind};
 use growler_nemesis::Plan;
-use growler_nemesis::internal::{ScenarioReport, StoredPlan};
-use growler_results::internal::PhaseKind;
-use growler_results::internal::nodes::{NodeVerdict, Time, judge_nodes, recoveries};
+use growler_nemesis::scenario::scheduler::ScenarioReport;
+use growler_nemesis::scenario::stored_plan::StoredPlan;
+use growler_results::files::node_records::recoveries;
+use growler_results::files::phase_kind::PhaseKind;
 use growler_results::test_file::TestFile;
+use growler_results::verdict::node_events::Time;
+use growler_results::verdict::nodes::{NodeVerdict, judge_nodes};
 use growler_results::verdict::{Cut, RunEnd};
 use growler_results::visible::without_secrets;
 use serde::{Deserialize, Serialize};

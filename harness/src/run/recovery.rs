@@ -19,9 +19,8 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use growler_nemesis::{ActiveFault, Roster};
-use growler_results::internal::nodes::{
-    ErrorCounts, NodeEvent, Occasion, Period, Probe, ProbeRequest, Round, Time,
-};
+use growler_results::verdict::errors::ErrorCounts;
+use growler_results::verdict::node_events::{NodeEvent, Occasion, Period, Probe, ProbeRequest, Round, Time};
 use growler_workloads::probe::Service;
 use parking_lot::Mutex;
 use tokio::sync::{Semaphore, watch};

@@ -6,8 +6,8 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use anyhow::Context;
-use growler_results::internal::PhaseKind;
-use growler_results::internal::nodes::{NodeEvent, Period, ProbeRequest, Time};
+use growler_results::files::phase_kind::PhaseKind;
+use growler_results::verdict::node_events::{NodeEvent, Period, ProbeRequest, Time};
 
 use super::Run;
 use super::custom::Custom;

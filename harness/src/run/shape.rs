@@ -4,9 +4,10 @@ use std::time::Duration;
 
 use growler_checker::anomaly::{STALE_IMAGE, admits};
 use growler_nemesis::Plan;
-use growler_nemesis::internal::Property;
-use growler_workloads::internal::{with_cases, with_races};
+use growler_nemesis::fault::properties::Property;
+use growler_workloads::builtin::api::with_cases;
 use growler_workloads::tables::Tables;
+use growler_workloads::workload::shape::with_races;
 use growler_workloads::workload::{Mode, Options, Shape};
 
 use crate::clock::RunClock;

@@ -9,9 +9,9 @@ mod checking;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use growler_nemesis::internal::Property;
-use growler_results::internal::PhaseKind;
-use growler_results::internal::nodes::Time;
+use growler_nemesis::fault::properties::Property;
+use growler_results::files::phase_kind::PhaseKind;
+use growler_results::verdict::node_events::Time;
 
 pub(crate) use checking::{Unchecked, check_window};
 

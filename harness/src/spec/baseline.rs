@@ -8,9 +8,10 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{anyhow, bail, ensure};
 use clap::Args;
-use growler_results::internal::{BaselineFile, Gate};
+use growler_results::baseline::Gate;
+use growler_results::files::baseline_file::BaselineFile;
 use growler_results::run::RunError;
-use growler_workloads::internal::sweep_ids;
+use growler_workloads::builtin::api::sweep_ids;
 use serde::Serialize;
 use serde_json::{Value, json};
 

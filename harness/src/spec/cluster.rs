@@ -28,7 +28,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::{Context, bail};
-use growler_nemesis::internal::FilePatterns;
+use growler_nemesis::cluster::file_patterns::FilePatterns;
 use nix::sys::signal::Signal;
 use serde::{Deserialize, Deserializer};
 use toml::Spanned;
@@ -40,7 +40,7 @@ use agent::AgentKeys;
 use compose::{ComposeFile, starter};
 pub(crate) use compose::{container_name, with_host};
 pub(crate) use condition::{Condition, HttpProbe};
-use growler_results::internal::decode_text;
+use growler_results::text::encoding::decode_text;
 pub(crate) use maintenance::Maintenance;
 use membership::MembershipCommands;
 pub(crate) use own_fault::HealCheck;

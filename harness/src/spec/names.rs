@@ -74,9 +74,9 @@ impl What {
             Self::Anomalies => growler_checker::anomaly::catalogue().iter().map(|known| known.name).collect(),
             Self::Bugs => growler_store::bugs::catalogue().iter().map(|known| known.name).collect(),
             Self::Settings => setting_names(),
-            Self::Deviations => growler_workloads::internal::Kind::ALL.map(|known| known.name).into(),
+            Self::Deviations => growler_workloads::deviation::Kind::ALL.map(|known| known.name).into(),
             Self::Formats => Format::all().map(|known| known.info().name).collect(),
-            Self::Cases => growler_workloads::internal::sweep_ids().collect(),
+            Self::Cases => growler_workloads::builtin::api::sweep_ids().collect(),
         }
     }
 

@@ -10,7 +10,7 @@ use std::time::Duration;
 use clap::Args;
 use growler_results::objective::Objective;
 use growler_store::node::Style;
-use growler_workloads::internal::LOCAL_SESSIONS;
+use growler_workloads::builtin::api::LOCAL_SESSIONS;
 use serde::Serialize;
 
 use super::aws::AwsOptions;

@@ -6,11 +6,14 @@ use std::ops::Range;
 use std::path::Path;
 
 use anyhow::{Context, anyhow, bail};
-use growler_nemesis::internal::{
-    CRASH_POINT, FaultFacts, Scenario, StoredPlan, check_log_trigger, detail_fields,
-};
+use growler_nemesis::fault::facts::FaultFacts;
+use growler_nemesis::fault::process::crash_point::CRASH_POINT;
+use growler_nemesis::fault::registry::detail_fields;
+use growler_nemesis::run::log_trigger::check_log_trigger;
+use growler_nemesis::scenario::step::Scenario;
+use growler_nemesis::scenario::stored_plan::StoredPlan;
 use growler_nemesis::{Capability, Plan, PlannedFault};
-use growler_results::internal::decode_text;
+use growler_results::text::encoding::decode_text;
 use serde::Deserialize;
 use serde_json::Value;
 

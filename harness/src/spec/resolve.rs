@@ -13,9 +13,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context, anyhow, bail};
-use growler_checker::internal::ModelKind;
+use growler_checker::model::descriptor::ModelKind;
 use growler_nemesis::cluster::Unavailable;
-use growler_nemesis::internal::{Property, with_implied};
+use growler_nemesis::fault::properties::{Property, with_implied};
 use growler_nemesis::{Recipe, recipes};
 use growler_store::node::Style;
 use growler_workloads::workload::Description;

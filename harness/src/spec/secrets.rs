@@ -5,7 +5,7 @@
 
 use std::path::Path;
 
-use growler_results::internal::SecretSet;
+use growler_results::text::redaction::known::SecretSet;
 use serde_json::Value;
 
 use super::TestOptions;

@@ -15,9 +15,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::bail;
-use growler_checker::internal::CollectTree;
+use growler_checker::collections::collect_tree::CollectTree;
 use growler_nemesis::Capabilities;
-use growler_nemesis::internal::Property;
+use growler_nemesis::fault::properties::Property;
 use growler_results::test_file::TestFile;
 use growler_store::bugs::{self, Bug};
 use growler_store::node::{Limits, Style, complete_settings, limits, settings};

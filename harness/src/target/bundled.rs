@@ -20,7 +20,7 @@ use std::time::Duration;
 
 use anyhow::{Context, anyhow, bail};
 use futures_util::future::join_all;
-use growler_checker::internal::CollectTree;
+use growler_checker::collections::collect_tree::CollectTree;
 use growler_clock::Moment;
 use growler_nemesis::cluster::{CLIENTS, NodeName, ProcessState, Processes};
 use growler_nemesis::{ClockPages, ProxyNetwork};

@@ -43,15 +43,19 @@ use std::time::{Duration, Instant};
 use anyhow::Context;
 use async_trait::async_trait;
 use futures_util::future::join_all;
-use growler_checker::internal::CollectTree;
+use growler_checker::collections::collect_tree::CollectTree;
+use growler_nemesis::cluster::lease::NodeLeases;
+use growler_nemesis::cluster::trap::CrashPoints;
 use growler_nemesis::cluster::{
     CLIENTS, Clocks, Cluster, ClusterError, CustomFaults, Disks, Membership, Network, NodeName, Placements,
     ProcessState, Processes, Roles, Splits,
 };
-use growler_nemesis::internal::{CrashPoints, NodeLeases, kept_log, latest_own_exit};
+use growler_nemesis::process::kept_log::kept_log;
+use growler_nemesis::process::own_exits::latest_own_exit;
 use growler_nemesis::{LocalProcesses, ProxyNetwork};
-use growler_results::internal::nodes::Action;
-use growler_results::internal::{last_log_lines, masked_output};
+use growler_results::files::node_log::last_log_lines;
+use growler_results::text::redaction::known::masked_output;
+use growler_results::verdict::node_events::Action;
 use growler_workloads::dynamodb::Endpoint;
 
 use super::DiskFaults;

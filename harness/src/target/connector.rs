@@ -4,7 +4,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use growler_results::internal::masked_output;
+use growler_results::text::redaction::known::masked_output;
 use growler_workloads::dynamodb::{
     Caps, ClientConfig, ClientError, ClientFactory, ClientOptions, CredentialCache, Endpoint,
 };

@@ -10,8 +10,9 @@ use std::path::PathBuf;
 use std::time::Instant;
 
 use growler_nemesis::cluster::{DiskEvent, NodeName};
-use growler_results::internal::nodes::{Action, NodeEvent, Time};
-use growler_results::internal::{capture_time, masked_output};
+use growler_results::files::node_log::capture_time;
+use growler_results::text::redaction::known::masked_output;
+use growler_results::verdict::node_events::{Action, NodeEvent, Time};
 use parking_lot::Mutex;
 
 use super::interventions::Interventions;

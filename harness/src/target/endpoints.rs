@@ -9,7 +9,7 @@ use futures_util::future::join_all;
 use growler_clock::{Moment, timeout};
 use growler_nemesis::ProxyNetwork;
 use growler_nemesis::cluster::{CLIENTS, Cluster, Network, NodeName};
-use growler_nemesis::internal::{Upstream, bind_proxies};
+use growler_nemesis::network::proxy::upstream::{Upstream, bind_proxies};
 use growler_workloads::dynamodb::Endpoint;
 use tokio::net::TcpStream;
 

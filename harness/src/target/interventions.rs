@@ -6,7 +6,8 @@
 use std::time::Instant;
 
 use growler_nemesis::cluster::NodeName;
-use growler_results::internal::nodes::{self, Action, NodeEvent, Period};
+use growler_results::verdict::node_events;
+use growler_results::verdict::node_events::{Action, NodeEvent, Period};
 use parking_lot::Mutex;
 
 use crate::clock::RunClock;
@@ -24,7 +25,7 @@ impl Intervention {
     fn event(&self, clock: RunClock) -> NodeEvent {
         let period =
             Period { from: clock.time_of(self.began), until: self.ended.map(|ended| clock.time_of(ended)) };
-        NodeEvent::Intervention(nodes::Intervention {
+        NodeEvent::Intervention(node_events::Intervention {
             node: self.node.clone(),
             action: self.action.clone(),
             period,

@@ -11,8 +11,8 @@ use std::time::Instant;
 
 use growler_nemesis::cluster::ClusterError;
 use growler_nemesis::process::StartError;
-use growler_results::internal::capture_time;
-use growler_results::internal::nodes::{NodeEvent, Time};
+use growler_results::files::node_log::capture_time;
+use growler_results::verdict::node_events::{NodeEvent, Time};
 use nix::errno::Errno;
 use nix::sys::statvfs::statvfs;
 

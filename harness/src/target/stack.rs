@@ -26,8 +26,8 @@ use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use anyhow::{Context, anyhow, bail};
-use growler_results::internal::masked_output;
-use growler_results::internal::nodes::NodeEvent;
+use growler_results::text::redaction::known::masked_output;
+use growler_results::verdict::node_events::NodeEvent;
 use itertools::Itertools;
 use jiff::Timestamp;
 use parking_lot::Mutex;

@@ -1,8 +1,9 @@
 //! The tables of everything that has a descriptor, from `growler list --json`.
 
-use growler_nemesis::internal::{
-    DISK_ERROR_SCENARIOS, DISK_SCENARIOS, LAG_SCENARIOS, REPLICA_SCENARIOS, SCENARIOS,
-};
+use growler_nemesis::scenario::catalogue::replicas::REPLICA_SCENARIOS;
+use growler_nemesis::scenario::catalogue::{DISK_ERROR_SCENARIOS, SCENARIOS};
+use growler_nemesis::scenario::disk_scenarios::DISK_SCENARIOS;
+use growler_nemesis::scenario::lag::LAG_SCENARIOS;
 use serde_json::Value;
 
 use super::markdown::{code, prose, table};

@@ -15,7 +15,7 @@ const BUILT_ON: [(&str, &str); 6] = [
 ];
 
 pub(super) fn commands() -> String {
-    let mut root = growler::internal::command();
+    let mut root = growler::command();
     root.build();
 
     let commands = descendants(&root);

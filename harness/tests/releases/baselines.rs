@@ -3,8 +3,9 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use growler_results::internal::{BaselineFile, Record};
-use growler_workloads::internal::sweep_ids;
+use growler_results::baseline::Record;
+use growler_results::files::baseline_file::BaselineFile;
+use growler_workloads::builtin::api::sweep_ids;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 

@@ -4,7 +4,7 @@ use std::fs;
 use std::path::Path;
 
 use growler_nemesis::Plan;
-use growler_nemesis::internal::StoredPlan;
+use growler_nemesis::scenario::stored_plan::StoredPlan;
 use serde_json::{Value, json};
 
 use crate::support::fixture::{names_in, releases_with, unpack};

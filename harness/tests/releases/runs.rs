@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use growler_checker::anomaly::{admits, find};
-use growler_nemesis::internal::StoredPlan;
+use growler_nemesis::scenario::stored_plan::StoredPlan;
 use growler_results::{Results, TestFile};
 use serde_json::{Value, json};
 

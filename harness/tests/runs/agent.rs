@@ -12,7 +12,9 @@ use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::time::Duration;
 
-use growler_nemesis::internal::{AgentConfig, ConnectError, Effect, Facility, NodeSpec, RemoteNode};
+use growler_nemesis::agent::protocol::{ConnectError, Effect, Facility, NodeSpec};
+use growler_nemesis::agent::remote_node::RemoteNode;
+use growler_nemesis::agent::session::AgentConfig;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use serde_json::{Value, json};

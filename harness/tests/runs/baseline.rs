@@ -6,7 +6,7 @@ use std::io::{BufRead, BufReader};
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
 
-use growler_results::internal::Record;
+use growler_results::baseline::Record;
 use serde_json::{Value, json};
 
 use crate::support::ports::reserve_address;
@@ -223,7 +223,7 @@ fn mistakes_and_runs_that_cannot_be_trusted_write_nothing() {
 #[ignore = "long"]
 fn the_whole_sweep_can_be_stored_in_few_patterns() {
     let mut record = Record::default();
-    record.recorded.extend(growler_workloads::internal::sweep_ids().map(str::to_owned));
+    record.recorded.extend(growler_workloads::builtin::api::sweep_ids().map(str::to_owned));
 
     let text = json!(record).to_string();
     assert!(serde_json::from_str::<Record>(&text).unwrap() == record);
@@ -277,7 +277,7 @@ fn a_lost_server_leaves_suspects_which_the_next_update_runs_alone() {
 #[ignore = "long"]
 fn a_case_is_not_blamed_for_an_iterator_that_an_earlier_one_broke() {
     let mut record = Record::default();
-    let ids = growler_workloads::internal::sweep_ids().map(str::to_owned);
+    let ids = growler_workloads::builtin::api::sweep_ids().map(str::to_owned);
     (record.recorded, record.skip) = ids.partition(|id| id.starts_with("stream/image/"));
 
     for (iterator, table_count) in

@@ -13,7 +13,7 @@ use growler_checker::dynamodb::call::{self, Call};
 use growler_checker::dynamodb::item::Layout;
 use growler_checker::dynamodb::recording::observe;
 use growler_checker::history::{Consistency, Event, EventType, Extra, LazyValue, Number, Process, Reason};
-use growler_nemesis::internal::StoredPlan;
+use growler_nemesis::scenario::stored_plan::StoredPlan;
 use growler_results::audit::Audit;
 use growler_results::comparison::Comparison;
 use growler_results::runs_index::Listing;
@@ -130,14 +130,11 @@ fn schemas_are_those_of_the_types_that_are_written() {
         ("audit", derived::<Audit>("audit.json", "docs/reference/interface.md#audits")),
         (
             "app",
-            derived::<growler_results::internal::AppFile>(
-                "app.json",
-                "docs/reference/interface.md#applications",
-            ),
+            derived::<growler_results::app::AppFile>("app.json", "docs/reference/interface.md#applications"),
         ),
         (
             "baseline",
-            derived::<growler_results::internal::BaselineFile>(
+            derived::<growler_results::files::baseline_file::BaselineFile>(
                 "a baseline",
                 "docs/guides/suites-and-ci.md#baselines",
             ),

@@ -98,7 +98,7 @@ async fn exchanges(
         Tables { prefix: format!("growler-{}-", description.name), existing: existing.map(Into::into) };
     let canary = Canary::new(&tables);
     let options =
-        growler_workloads::internal::with_races(growler_workloads::workload::Options::default(), true);
+        growler_workloads::workload::shape::with_races(growler_workloads::workload::Options::default(), true);
     let mut workload =
         growler_workloads::create_with(description.name, &shape(description, tables), &options).unwrap();
     exchange::capturing(async {

@@ -12,7 +12,7 @@
 mod connection;
 mod direction;
 mod port;
-pub(crate) mod upstream;
+pub mod upstream;
 
 use std::collections::{BTreeMap, HashMap};
 use std::net::SocketAddr;

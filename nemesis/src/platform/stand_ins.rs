@@ -2,8 +2,6 @@
 //!
 //! Probes and constructors fail, and say why. The types have no values, so their methods cannot be reached.
 
-#![allow(missing_docs, reason = "the real modules document each item")]
-
 use std::collections::BTreeMap;
 use std::io;
 use std::net::Ipv4Addr;

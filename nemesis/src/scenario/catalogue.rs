@@ -3,7 +3,7 @@
 //! A scenario makes a node lead by leaving it as the only one of a majority with the latest writes. If `power-loss` is
 //! enabled, it replaces half of the kills. The bundled store gets the last three only with a `--time` above 30 s.
 
-pub(crate) mod replicas;
+pub mod replicas;
 
 use std::time::Duration;
 

@@ -5,7 +5,7 @@
 
 pub(super) mod aim;
 mod choice;
-pub(crate) mod record;
+pub mod record;
 mod variants;
 
 use std::collections::{BTreeMap, VecDeque};

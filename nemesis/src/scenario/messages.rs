@@ -1,5 +1,4 @@
 //! What the scheduler learns, and what it orders. Times count from the start of the run.
-#![allow(missing_docs, reason = "internal, and most names suffice")]
 
 use std::time::Duration;
 

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use growler_checker::internal::Histogram;
+use growler_checker::collections::histogram::Histogram;
 
 use super::availability::{Availability, AvailabilitySum, availability};
 use crate::files::contents::Contents;

@@ -15,9 +15,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use growler_checker::collections::collect_tree::CollectTree;
+use growler_checker::collections::index_sort::IndexSort;
 use growler_checker::history::Key;
-use growler_checker::internal::features::EXPIRY;
-use growler_checker::internal::{CollectTree, IndexSort};
+use growler_checker::verdict::features::EXPIRY;
 use rustc_hash::FxHashMap;
 
 use crate::files::test_file::Timings;
@@ -279,8 +280,7 @@ pub(crate) fn overlaps(windows: &[(u64, u64)], from: u64, to: u64) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use growler_checker::history::{Event, EventType};
-    use growler_checker::history::{Name, Process};
+    use growler_checker::history::{Event, EventType, Name, Process};
     use serde_json::{Value, json};
 
     use super::*;

@@ -2,8 +2,9 @@
 
 use std::collections::BTreeSet;
 
+use growler_checker::collections::collect_tree::CollectTree;
+use growler_checker::convergence::faults::Fault;
 use growler_checker::history::{Event, Process};
-use growler_checker::internal::{self, CollectTree, Fault};
 use serde_json::Value;
 
 use crate::history::timestamp::shift;
@@ -60,8 +61,9 @@ impl Shifted {
 /// whose periods are known, if any, and a note for the reader if some cannot be shown because their times or ends are unknown.
 /// The faults carry no evidence that they took effect.
 pub(crate) fn faults(events: &[Event], origin_ns: u64) -> (Option<PlanFile>, Option<String>) {
-    let (known, unknown): (Vec<_>, Vec<_>) =
-        internal::faults(events).into_iter().partition(|fault| fault.has_known_period);
+    let (known, unknown): (Vec<_>, Vec<_>) = growler_checker::convergence::faults::faults(events)
+        .into_iter()
+        .partition(|fault| fault.has_known_period);
     if !have_times(&known, events, origin_ns) {
         return (None, Some("the nemesis' events have no times, so no faults are shown".to_owned()));
     }

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use std::hash::{DefaultHasher, Hash, Hasher};
 
 use growler_checker::history::{Operation, Outcome};
-use growler_checker::internal::FINDINGS_KEPT;
+use growler_checker::verdict::collector::KEPT as FINDINGS_KEPT;
 
 use super::finding_context::SOON_NS;
 use crate::files::contents::Contents;

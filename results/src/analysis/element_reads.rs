@@ -1,7 +1,8 @@
 //! Finds when the reads of a set became wrong about one element.
 
+use growler_checker::evaluation::details::{asked, precedes, returned};
+use growler_checker::finding::details::{Element, Mismatch, Presence};
 use growler_checker::history::Operation;
-use growler_checker::internal::details::{Element, Mismatch, Presence, asked, precedes, returned};
 
 use crate::files::contents::Contents;
 

@@ -13,10 +13,11 @@ mod undone;
 use std::collections::{BTreeMap, BTreeSet};
 
 use growler_checker::anomaly::{NODE_CRASHED, NOT_RECOVERED};
+use growler_checker::collections::collect_tree::CollectTree;
+use growler_checker::collections::index_sort::IndexSort;
 use growler_checker::finding::Facts;
+use growler_checker::finding::details::Details;
 use growler_checker::history::Operation;
-use growler_checker::internal::details::Details;
-use growler_checker::internal::{CollectTree, IndexSort};
 use growler_checker::verdict::Anomaly;
 
 use self::changes::Change;

@@ -3,7 +3,8 @@
 //! Most checks test the run's consistency model. The others test a rule of every model, an option or AWS's
 //! documentation, and their sentence names that source.
 
-use growler_checker::internal::{ModelKind, RuleSource};
+use growler_checker::accounting::checks::RuleSource;
+use growler_checker::model::descriptor::ModelKind;
 use growler_checker::{anomaly, promise};
 
 use crate::files::contents::Contents;

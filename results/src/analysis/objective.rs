@@ -9,15 +9,15 @@
 
 mod goodput;
 mod observations;
-pub(crate) mod sequential;
+pub mod sequential;
 mod window;
 
 use std::fmt;
 use std::str::FromStr;
 
 use growler_checker::finding::Note;
+use growler_checker::finding::facts::run::RunFacts;
 use growler_checker::history::Operation;
-use growler_checker::internal::facts::run::RunFacts;
 
 use self::goodput::add_goodput;
 use self::observations::{Beyond, Observations};
@@ -155,7 +155,6 @@ impl Assessment {
     /// Decides the verdict from `input` and two more checks: the objectives, and goodput after surges. An undecided result or too
     /// many failed requests prevent a pass. A run that is vacuous only because a busy machine made a miss undecided passes if it
     /// would pass with that miss. `admits(parent, child)` says whether allowing the anomaly `parent` also allows `child`.
-    #[doc(hidden)]
     #[must_use]
     pub fn decide(&self, input: VerdictInput, admits: &dyn Fn(&str, &str) -> bool) -> Results {
         let Some(unexcused) = &self.unexcused else { return self.verdict(input, admits) };
@@ -279,7 +278,6 @@ impl Objective {
     }
 
     /// The minimum number of samples that can show that the objective is met.
-    #[doc(hidden)]
     #[must_use]
     pub fn samples_needed(&self) -> u64 {
         let to_show = |share: f64| ((FAILURES_EXPECTED / (1.0 - share)).round() as u64).max(SAMPLES_MIN);
@@ -292,7 +290,6 @@ impl Objective {
     }
 
     /// Whether this value of its figure is within the limit.
-    #[doc(hidden)]
     #[must_use]
     pub fn is_met_by(&self, value: f64) -> bool {
         let is_better =

@@ -1,6 +1,6 @@
 //! How long the replicas of a run took to agree.
 
-use growler_checker::internal::Stat;
+use growler_checker::verdict::stats::Stat;
 use serde_json::Value;
 
 /// An upper bound on the time from the history's last write or heal until the replicas agreed. `stat` looks up a stat of the

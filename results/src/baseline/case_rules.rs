@@ -9,9 +9,10 @@
 //! `unknown`.
 
 use growler_checker::Evaluation;
+use growler_checker::api::StepResult;
+use growler_checker::collections::index_sort::IndexSort;
 use growler_checker::finding::{BaselineStatus, Finding};
-use growler_checker::internal::IndexSort;
-use growler_checker::internal::api::{CaseFailure, CaseOutcome, CaseStatus, StepResult};
+use growler_checker::verdict::cases::{CaseFailure, CaseOutcome, CaseStatus};
 
 use super::changes::{Change, Changes};
 use super::comparison::{Comparison, is_regression};

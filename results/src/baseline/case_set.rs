@@ -4,7 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use growler_checker::internal::CollectTree;
+use growler_checker::collections::collect_tree::CollectTree;
 use serde::de::Error;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 

@@ -5,7 +5,7 @@
 
 use std::fmt;
 
-use growler_checker::internal::api::{FailureRecord, FailureSignature, StepResult, step_list};
+use growler_checker::api::{FailureRecord, FailureSignature, StepResult, step_list};
 use serde::{Deserialize, Serialize};
 
 /// How the run of one workload differs from a baseline.

@@ -13,7 +13,8 @@
 //! `unknown` until the baseline is updated. A crash is always new. Without a new wrong result, the case counts as fixed.
 
 use growler_checker::anomaly::dynamodb::SERVER_CRASH;
-use growler_checker::internal::api::{CaseFailure, FailureSignature, StepResult};
+use growler_checker::api::{FailureSignature, StepResult};
+use growler_checker::verdict::cases::CaseFailure;
 
 /// How a case's failure in this run compares with its failure in the baseline.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use growler_checker::internal::IndexSort;
-use growler_checker::internal::api::FailureRecord;
+use growler_checker::api::FailureRecord;
+use growler_checker::collections::index_sort::IndexSort;
 use serde::de::Error;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 

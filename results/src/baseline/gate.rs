@@ -13,12 +13,14 @@ use std::collections::BTreeSet;
 
 use growler_checker::Evaluation;
 use growler_checker::anomaly::dynamodb::SERVER_CRASH;
+use growler_checker::api::{RULES_REVISION, is_newer_case};
+use growler_checker::collections::collect_tree::CollectTree;
+use growler_checker::collections::index_sort::IndexSort;
+use growler_checker::evaluation::cases_of;
 use growler_checker::finding::BaselineStatus;
-use growler_checker::internal::api::{
-    CaseFailure, CaseOutcome, CaseStatus, RULES_REVISION, cases_of, is_newer_case,
-};
-use growler_checker::internal::features::{FeatureStatus, FeatureSupport};
-use growler_checker::internal::{CollectTree, IndexSort, Report};
+use growler_checker::verdict::Report;
+use growler_checker::verdict::cases::{CaseFailure, CaseOutcome, CaseStatus};
+use growler_checker::verdict::features::{FeatureStatus, FeatureSupport};
 use serde::{Deserialize, Serialize};
 
 use super::case_rules::CaseRules;

@@ -5,11 +5,10 @@
 
 use std::collections::BTreeMap;
 
+use growler_checker::finding::facts::api::ApiFacts;
 use growler_checker::finding::{BaselineStatus, Facts, Finding, Note};
-use growler_checker::internal::Report;
-use growler_checker::internal::api::{CaseFailure, CaseOutcome};
-use growler_checker::internal::facts::api::ApiFacts;
-use growler_checker::verdict::Validity;
+use growler_checker::verdict::cases::{CaseFailure, CaseOutcome};
+use growler_checker::verdict::{Report, Validity};
 
 use super::record::{failure_of, is_recordable};
 use crate::text::words::grouped;

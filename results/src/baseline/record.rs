@@ -12,16 +12,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use growler_checker::Evaluation;
 use growler_checker::anomaly::dynamodb::SERVER_CRASH;
 use growler_checker::anomaly::{NODE_CRASHED, SLO_MISSED};
+use growler_checker::api::{FailureRecord, RULES_REVISION};
+use growler_checker::collections::collect_tree::CollectTree;
+use growler_checker::evaluation::cases_of;
 use growler_checker::finding::{Finding, Verification};
-use growler_checker::internal::CollectTree;
-use growler_checker::internal::api::{
-    CaseFailure, CaseOutcome, CaseStatus, FailureRecord, RULES_REVISION, cases_of,
-};
-use growler_checker::internal::features::{FeatureStatus, FeatureSupport};
+use growler_checker::verdict::cases::{CaseFailure, CaseOutcome, CaseStatus};
+use growler_checker::verdict::features::{FeatureStatus, FeatureSupport};
 use serde::{Deserialize, Serialize};
 
-use super::case_set;
-use super::failures;
+use super::{case_set, failures};
 
 pub(super) const CHECK_OF_CASES: &str = "api";
 

@@ -7,9 +7,8 @@
 
 use std::borrow::Cow;
 
-use growler_checker::internal::api::{
-    CaseFailure, CaseOutcome, CaseStatus, FailureSignature, RuleChange, StepResult,
-};
+use growler_checker::api::{FailureSignature, RuleChange, StepResult};
+use growler_checker::verdict::cases::{CaseFailure, CaseOutcome, CaseStatus};
 
 use super::record::{Record, failure_of};
 

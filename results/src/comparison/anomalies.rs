@@ -6,7 +6,8 @@
 use std::collections::BTreeSet;
 
 use growler_checker::anomaly::SLO_MISSED;
-use growler_checker::internal::{CollectTree, IndexSort};
+use growler_checker::collections::collect_tree::CollectTree;
+use growler_checker::collections::index_sort::IndexSort;
 
 use super::file::{AnomalyChange, AnomalyStatus, GuaranteeChange, GuaranteeStatus};
 use super::input::{AnomalySummary, Row, Run};

@@ -23,7 +23,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use growler_checker::internal::CollectTree;
+use growler_checker::collections::collect_tree::CollectTree;
 
 use super::file::{Change, FigureChange, Options, Outcome, Rule};
 use super::input::Row;

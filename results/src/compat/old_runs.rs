@@ -4,12 +4,13 @@
 
 use growler_checker::Options;
 use growler_checker::anomaly::Anomaly;
+use growler_checker::dynamodb::diagnosis::diagnose_findings;
 use growler_checker::dynamodb::unmerged_findings;
+use growler_checker::evaluation::Plan;
+use growler_checker::evaluation::details::forget_expectation;
+use growler_checker::finding::facts::isolation::IsolationFacts;
 use growler_checker::finding::{Facts, Finding, Note, NoteKind};
 use growler_checker::history::{Event, History};
-use growler_checker::internal::details::forget_expectation;
-use growler_checker::internal::facts::isolation::IsolationFacts;
-use growler_checker::internal::{Plan, diagnose_findings};
 use growler_checker::verdict::{NOT_TESTED, Validity};
 
 use crate::files::test_file::TestFile;

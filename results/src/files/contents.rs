@@ -355,7 +355,6 @@ pub struct RecordedRun {
 
 impl RecordedRun {
     /// The run's notes with their kinds. For an earlier release, which stored only their text, the kinds are inferred.
-    #[doc(hidden)]
     #[must_use]
     pub fn notes(&self) -> Vec<Note> {
         if self.test.typed_notes.is_empty() {

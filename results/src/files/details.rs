@@ -3,10 +3,11 @@
 //! *Details* are what a report needs to explain a finding, such as which response was wrong and what was expected instead.
 
 use growler_checker::anomaly::Anomaly;
+use growler_checker::evaluation::details::{Setting, details_of};
 use growler_checker::finding::Facts;
+use growler_checker::finding::details::Details;
+use growler_checker::finding::facts::bank::BankFacts;
 use growler_checker::history::Outcome;
-use growler_checker::internal::details::{Details, Setting, details_of};
-use growler_checker::internal::facts::bank::BankFacts;
 use serde_json::Value;
 
 use super::contents::Contents;

@@ -10,8 +10,9 @@
 use std::borrow::Cow;
 use std::path::{Path, PathBuf};
 
+use growler_checker::evaluation::batches::{Divisibility, Storage};
+use growler_checker::history::key_groups::{KeyGroups, first_key};
 use growler_checker::history::{Event, Operation, PairError, pair};
-use growler_checker::internal::batches::{Divisibility, KeyGroups, Storage, first_key};
 use growler_checker::transactions::Isolation;
 use growler_checker::{checks_for, default_promise, infer_model};
 use rustc_hash::FxHashMap;

@@ -377,7 +377,6 @@ pub(crate) fn create_folder(out: &Path, name: &str, started: jiff::Timestamp) ->
 ///
 /// # Errors
 /// [`RunError::TestName`] when it cannot.
-#[doc(hidden)]
 pub fn check_name(name: &str) -> Result<(), RunError> {
     folder_name(name).map(drop)
 }
@@ -412,7 +411,6 @@ pub(crate) fn replace_file(path: &Path, bytes: &[u8]) -> Result<(), RunError> {
 ///
 /// # Errors
 /// Those of `make`, except `AlreadyExists`.
-#[doc(hidden)]
 pub fn make_beside<T>(path: &Path, make: impl Fn(&Path) -> io::Result<T>) -> io::Result<(PathBuf, T)> {
     let name = path.file_name().unwrap_or_default().to_string_lossy();
     // Threads of one process need distinct names too.

@@ -6,7 +6,7 @@ use std::io;
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 
-use growler_checker::internal::IndexSort;
+use growler_checker::collections::index_sort::IndexSort;
 use nix::libc::{O_NOFOLLOW, O_NONBLOCK};
 
 const ENTRIES_MAX: usize = 10_000;

@@ -1,6 +1,6 @@
 //! The `growler shrink` command for a run's finding.
 
-use growler_checker::internal::ModelKind;
+use growler_checker::model::descriptor::ModelKind;
 
 use super::contents::Contents;
 use super::test_file::command_line;

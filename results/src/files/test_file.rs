@@ -6,10 +6,11 @@
 
 use std::collections::BTreeMap;
 
+use growler_checker::collections::collect_tree::CollectTree;
 use growler_checker::finding::Note;
 use growler_checker::history::Operation;
-use growler_checker::internal::features::FeatureSupport;
-use growler_checker::internal::{CollectTree, ModelKind};
+use growler_checker::model::descriptor::ModelKind;
+use growler_checker::verdict::features::FeatureSupport;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
@@ -137,7 +138,6 @@ pub struct Program {
 }
 
 impl Program {
-    #[doc(hidden)]
     #[must_use]
     pub fn new(command: Option<String>) -> Self {
         Self { command }
@@ -422,7 +422,6 @@ pub fn command_line(arguments: &[String]) -> String {
 }
 
 /// The command that starts this process, if it is a user's program that accepts growler's commands.
-#[doc(hidden)]
 pub static PROGRAM: std::sync::OnceLock<String> = std::sync::OnceLock::new();
 
 /// The command that checks the run in `folder` again: `growler check`, or the `check` of the user's program if the run has

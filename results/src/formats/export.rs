@@ -22,11 +22,12 @@ use std::borrow::Cow;
 use std::collections::{BTreeSet, HashMap};
 use std::io::{self, Write};
 
+use growler_checker::collections::collect_tree::CollectTree;
+use growler_checker::history::json_line::numbers::as_given;
 use growler_checker::history::{
     Event, EventType, FINAL, Key, PairError, Process, TRANSACTION, has_only_completions, pair,
     with_invocations,
 };
-use growler_checker::internal::{CollectTree, as_given};
 use serde_json::Value;
 
 use super::Format;

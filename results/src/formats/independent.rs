@@ -15,8 +15,8 @@
 
 use std::collections::HashMap;
 
+use growler_checker::history::payload::is_request;
 use growler_checker::history::{Event, EventType, Key, Names, Process};
-use growler_checker::internal::is_request;
 use serde_json::Value;
 
 /// Splits each `[key value]` into the event's key and value, if the history is one of independent objects. Returns whether

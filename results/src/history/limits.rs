@@ -6,7 +6,7 @@
 //! It stays in memory while it takes under a quarter of the available memory.
 
 use growler_checker::history::Event;
-use growler_checker::internal::batches::footprint;
+use growler_checker::history::binary::footprint;
 
 /// The memory limits for reading and checking one history.
 #[derive(Debug, Clone, Copy)]

@@ -15,8 +15,10 @@ use std::io::ErrorKind;
 use std::ops::ControlFlow;
 use std::sync::{Arc, OnceLock};
 
+use growler_checker::evaluation::batches::{Batch, Extent, Storage};
+use growler_checker::history::binary::decode;
+use growler_checker::history::key_groups::{KeyGroups, hash_of};
 use growler_checker::history::{Event, History, Key, Names, Operation};
-use growler_checker::internal::batches::{Batch, Extent, KeyGroups, Storage, decode, hash_of};
 
 use self::chunks::Chunks;
 pub(crate) use self::excerpt::Excerpt;

@@ -3,9 +3,10 @@
 
 use std::ops::Range;
 
+use growler_checker::collections::histogram::Histogram;
+use growler_checker::dynamodb::error_class::ErrorClass;
 use growler_checker::history::{Event, EventType, Key, Number, Operation, Outcome};
-use growler_checker::internal::features::EXPIRY;
-use growler_checker::internal::{ErrorClass, Histogram};
+use growler_checker::verdict::features::EXPIRY;
 use rustc_hash::FxHashMap;
 use serde_json::Value;
 

@@ -168,14 +168,12 @@ impl Recorder {
     }
 
     /// As [`Self::record`], but neither this event nor a later one is written before [`Self::release`] or the end.
-    #[doc(hidden)]
     pub fn hold(&self, event: Event) -> Event {
         self.add(event, Hold::Anything)
     }
 
     /// Applies `amend` to the held event with this index, if there is one, and lets it be written. Returns, in order, the events
     /// that this frees: those that no held event precedes any more.
-    #[doc(hidden)]
     pub fn release(&self, index: u64, amend: impl FnOnce(&mut Event)) -> Vec<Event> {
         let mut state = self.shared.lock();
         if let Some(entry) = state.held.find(index) {

@@ -3,13 +3,13 @@
 //! That check compares a server's responses with a model of DynamoDB's API. A `Difference` has the expected and the actual
 //! value of one `Aspect`, or part, of a response.
 
-use growler_checker::finding::Facts;
-use growler_checker::history::Operation;
-use growler_checker::internal::api::{
+use growler_checker::api::{
     Aspect, Call, Difference, KeySchema, Projection, Recorded, Request, Schema, Style,
 };
-use growler_checker::internal::facts::api::{ApiFacts, Counterexample, headline};
-use growler_checker::internal::is_request;
+use growler_checker::finding::Facts;
+use growler_checker::finding::facts::api::{ApiFacts, Counterexample, headline};
+use growler_checker::history::Operation;
+use growler_checker::history::payload::is_request;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 

@@ -8,7 +8,7 @@
 use std::time::Duration;
 
 use growler_checker::anomaly::{SLO_MISSED, admits};
-use growler_checker::internal::is_violation;
+use growler_checker::evaluation::is_violation;
 use growler_checker::verdict::{CheckResult, Validity};
 use quick_junit::{NonSuccessKind, Property, Report, TestCase, TestCaseStatus, TestSuite};
 

@@ -23,7 +23,7 @@ mod stream;
 mod table;
 
 use growler_checker::finding::Facts;
-use growler_checker::internal::details::{Details, Expected, Shape};
+use growler_checker::finding::details::{Details, Expected, Shape};
 use growler_checker::verdict::Anomaly;
 use minijinja::Value;
 use minijinja::value::Serde;

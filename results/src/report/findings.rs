@@ -8,7 +8,8 @@
 
 use std::collections::BTreeSet;
 
-use growler_checker::internal::{FINDINGS_KEPT, IndexSort};
+use growler_checker::collections::index_sort::IndexSort;
+use growler_checker::verdict::collector::KEPT as FINDINGS_KEPT;
 use growler_checker::verdict::{Anomaly, Dropped, Facet, Precedence};
 use serde::Serialize;
 use serde_json::Value;

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use minijinja::value::Serde;
 use minijinja::{Value, context};
 
-use growler_checker::internal::CollectTree;
+use growler_checker::collections::collect_tree::CollectTree;
 
 use crate::text::words::{count, duration};
 use crate::verdict::figures::{Figure, Metric, Performance, Scope};

@@ -13,9 +13,9 @@ mod upright;
 
 use std::collections::BTreeMap;
 
+use growler_checker::collections::index_sort::IndexSort;
 use growler_checker::finding::Facts;
-use growler_checker::internal::IndexSort;
-use growler_checker::internal::details::Details;
+use growler_checker::finding::details::Details;
 use growler_checker::verdict::Anomaly;
 use serde::Serialize;
 

@@ -2,7 +2,7 @@
 //!
 //! A *mutation* is an error injected into a copy of the history. *Sensitivity* is the fraction that the checks detect.
 
-use growler_checker::internal::IndexSort;
+use growler_checker::collections::index_sort::IndexSort;
 use growler_checker::sensitivity::{Tally, reason};
 use minijinja::{Value, context};
 

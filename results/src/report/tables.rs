@@ -2,7 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use growler_checker::internal::{CollectTree, IndexSort, ModelKind};
+use growler_checker::collections::collect_tree::CollectTree;
+use growler_checker::collections::index_sort::IndexSort;
+use growler_checker::model::descriptor::ModelKind;
 use growler_checker::verdict::CheckResult;
 use minijinja::value::Serde;
 use minijinja::{Value, context};

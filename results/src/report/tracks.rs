@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-use growler_checker::internal::IndexSort;
+use growler_checker::collections::index_sort::IndexSort;
 use minijinja::value::Serde;
 use minijinja::{Value, context};
 

@@ -3,7 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use growler_checker::anomaly::descriptor::Descriptor;
-use growler_checker::internal::{CollectTree, IndexSort};
+use growler_checker::collections::collect_tree::CollectTree;
+use growler_checker::collections::index_sort::IndexSort;
 use growler_checker::promise;
 use growler_checker::verdict::Anomaly;
 

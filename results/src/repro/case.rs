@@ -6,8 +6,9 @@ use std::collections::BTreeSet;
 
 use growler_checker::anomaly::descriptor::{Descriptor, Script};
 use growler_checker::anomaly::dynamodb::{ITEM_NOT_CREATED, WRONG_CURSOR};
+use growler_checker::collections::collect_tree::CollectTree;
+use growler_checker::collections::index_sort::IndexSort;
 use growler_checker::dynamodb::{global_table, restore};
-use growler_checker::internal::{CollectTree, IndexSort};
 use growler_checker::verdict::Anomaly;
 use serde_json::{Value, json};
 

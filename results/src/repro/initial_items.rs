@@ -5,7 +5,7 @@
 
 use std::collections::BTreeSet;
 
-use growler_checker::internal::IndexSort;
+use growler_checker::collections::index_sort::IndexSort;
 use serde_json::Value;
 
 use super::request::Request;

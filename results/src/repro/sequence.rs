@@ -6,10 +6,10 @@
 
 use std::sync::Arc;
 
-use growler_checker::internal::api::{
+use growler_checker::api::{
     Aspect, Call, Database, Index, Irregularity, Item, Outcome, Request, Schema, Search, Style, Table, Text,
 };
-use growler_checker::internal::facts::api::Counterexample;
+use growler_checker::finding::facts::api::Counterexample;
 use serde_json::{Value, json};
 
 use crate::narrative::api::subject;

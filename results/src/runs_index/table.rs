@@ -1,6 +1,6 @@
 //! The columns of the listing, shared by the terminal and the index page.
 
-use growler_checker::internal::IndexSort;
+use growler_checker::collections::index_sort::IndexSort;
 
 use super::entry::{Entry, Kind, Status};
 use crate::text::visible::visible;

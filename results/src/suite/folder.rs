@@ -5,7 +5,7 @@
 use std::path::{Component, Path, PathBuf};
 use std::{fs, io};
 
-use growler_checker::internal::IndexSort;
+use growler_checker::collections::index_sort::IndexSort;
 
 use super::file::SuiteFile;
 use crate::files::run::{

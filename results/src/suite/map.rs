@@ -22,7 +22,7 @@
 //! A figure's `unit` is `number`, `share`, `ns` or `ms`, `over` is `mean`, `min` or `max`, and `better = "high"` reverses
 //! its colours.
 
-use growler_checker::internal::IndexSort;
+use growler_checker::collections::index_sort::IndexSort;
 use serde::Serialize;
 
 use super::figure::{Aggregate, Better, Figure, Unit};

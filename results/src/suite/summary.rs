@@ -3,8 +3,8 @@
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
+use growler_checker::collections::collect_tree::CollectTree;
 use growler_checker::finding::Severity;
-use growler_checker::internal::CollectTree;
 
 use super::file::{Row, Run, SuiteFile, reason};
 use super::runs::SuiteRuns;

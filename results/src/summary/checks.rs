@@ -3,10 +3,10 @@
 //! Each `Fact` is a labelled line of the run's summary, with optional lines below it. An *objective* is a limit on a
 //! performance figure. *Sensitivity* is the fraction of *mutations*, errors injected into the history, that the checks detect.
 
-use growler_checker::internal::CheckStatus;
-use growler_checker::internal::Stats;
 use growler_checker::sensitivity::is_judged;
 use growler_checker::verdict::CheckResult;
+use growler_checker::verdict::stats::Stats;
+use growler_checker::verdict::status::CheckStatus;
 
 use super::data::Fact;
 use crate::analysis::meaning::is_of_the_promise;

@@ -1,10 +1,10 @@
 //! The diagnostics of a run or a history: one for each kind of finding. A *diagnostic* is the summary's description of those
 //! findings: a heading, the evidence of the first one, and notes.
 
+use growler_checker::finding::api_parts::remarks;
+use growler_checker::finding::facts::eventual::EventualFacts;
+use growler_checker::finding::register_parts::repeated_write;
 use growler_checker::finding::{Facts, Finding, Verification};
-use growler_checker::internal::api::remarks;
-use growler_checker::internal::facts::eventual::EventualFacts;
-use growler_checker::internal::repeated_write;
 use growler_checker::verdict::Anomaly;
 
 use super::diagnostic::Diagnostic;

@@ -3,9 +3,11 @@
 use growler_checker::anomaly::{WRONG_TOTAL, admits};
 use growler_checker::dynamodb::global_table::FINAL_READ;
 use growler_checker::finding::Facts;
+use growler_checker::finding::citations::cited_operations;
+use growler_checker::finding::facts::register::RegisterFacts;
+use growler_checker::finding::wording::who;
+use growler_checker::history::payload::CustomCall;
 use growler_checker::history::{INDEX_READ, Operation, Outcome, POLL, REPLICA_READ, is_transaction};
-use growler_checker::internal::facts::register::RegisterFacts;
-use growler_checker::internal::{CustomCall, cited_operations, who};
 use growler_checker::verdict::Anomaly;
 use serde_json::Value;
 

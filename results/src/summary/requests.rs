@@ -1,9 +1,10 @@
 //! The evidence of a finding of the check `api`, which compares responses with a model of DynamoDB: one request per line, and
 //! then the expected and the actual result in the same notation.
 
+use growler_checker::api::{Excerpts, result_summary};
 use growler_checker::finding::Facts;
-use growler_checker::internal::api::{Excerpts, request_summaries, result_summary};
-use growler_checker::internal::facts::api::{ApiFacts, headline};
+use growler_checker::finding::api_parts::request_summaries;
+use growler_checker::finding::facts::api::{ApiFacts, headline};
 use serde_json::Value;
 
 use crate::narrative::api::subject;

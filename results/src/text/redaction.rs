@@ -15,10 +15,10 @@
 //! So output must pass through [`known::masked_output`] where it enters a message or a file. What growler decides by, such as
 //! `alarms`, log probes and the values of a history, is never redacted.
 
-pub(crate) mod known;
-pub(crate) mod names;
+pub mod known;
+pub mod names;
 mod occurrence;
 mod rarity;
 mod spelling;
-pub(crate) mod stream;
-pub(crate) mod supplied;
+pub mod stream;
+pub mod supplied;

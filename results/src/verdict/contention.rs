@@ -14,10 +14,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use growler_checker::collections::collect_tree::CollectTree;
 use growler_checker::dynamodb::global_table::FINAL_READ;
 use growler_checker::dynamodb::restore::{BACKUP, RESTORE, RESTORE_STEP};
+use growler_checker::history::payload::is_request;
 use growler_checker::history::{Key, Operation, Outcome, Overlaps, POLL, TRANSACTION, objects_of};
-use growler_checker::internal::{CollectTree, is_request};
 use growler_checker::verdict::{Dropped, Facet};
 use serde::{Deserialize, Serialize};
 
@@ -52,7 +53,6 @@ pub struct Raced {
 }
 
 /// The mean number of concurrent operations that a load at a fixed rate must reach before contention is required of it.
-#[doc(hidden)]
 pub const OPEN_MIN: f64 = 2.0;
 
 /// A write, with the positions of its invocation and completion in the history.

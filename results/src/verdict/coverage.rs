@@ -5,8 +5,8 @@
 
 use std::collections::BTreeMap;
 
+use growler_checker::collections::collect_tree::CollectTree;
 use growler_checker::history::{Event, EventType, Process};
-use growler_checker::internal::CollectTree;
 use growler_checker::sensitivity::Sensitivity;
 use serde::{Deserialize, Serialize};
 

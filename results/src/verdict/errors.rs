@@ -6,7 +6,8 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::fmt;
 
-use growler_checker::internal::{ClientFailure, ErrorClass, IndexSort};
+use growler_checker::collections::index_sort::IndexSort;
+use growler_checker::dynamodb::error_class::{ClientFailure, ErrorClass};
 use serde::{Deserialize, Serialize};
 
 use crate::text::redaction::known::masked_output;

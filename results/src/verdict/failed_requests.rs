@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use growler_checker::internal::ErrorClass;
+use growler_checker::dynamodb::error_class::ErrorClass;
 use serde::{Deserialize, Serialize};
 
 use super::errors::ErrorCounts;

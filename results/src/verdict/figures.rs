@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::str::FromStr;
 
-use growler_checker::internal::CollectTree;
+use growler_checker::collections::collect_tree::CollectTree;
 use serde::{Deserialize, Deserializer, Serialize};
 
 use crate::text::values::strip_suffix_in_any_case;
@@ -132,7 +132,6 @@ pub struct WindowCounts {
 }
 
 impl WindowCounts {
-    #[doc(hidden)]
     #[must_use]
     pub fn new(samples: u64, observed: u64, certain: u64, expected: f64) -> Self {
         Self { samples, observed, certain, expected }

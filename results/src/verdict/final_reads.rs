@@ -2,8 +2,8 @@
 //!
 //! If too many final reads failed on a system that growler itself healed, the system counts as not recovered.
 
+use growler_checker::accounting::final_coverage::FinalCoverage;
 use growler_checker::history::Operation;
-use growler_checker::internal::FinalCoverage;
 use serde::{Deserialize, Serialize};
 
 /// The coverage of the final reads, over the keys that were written.
@@ -33,7 +33,6 @@ impl Ending {
     }
 
     /// Like `of`, for a custom model whose read-only functions are `reads`.
-    #[doc(hidden)]
     #[must_use]
     pub fn with_reads(operations: &[Operation<'_>], from_ns: u64, ours: bool, reads: &[&str]) -> Self {
         Self::stored(FinalCoverage::of_run(operations, from_ns, Some(reads)), ours)

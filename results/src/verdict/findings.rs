@@ -3,10 +3,12 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
+use growler_checker::collections::collect_tree::CollectTree;
+use growler_checker::collections::index_sort::IndexSort;
+use growler_checker::finding::class::FindingClass;
 use growler_checker::finding::{Finding, Severity};
-use growler_checker::internal::Stats;
-use growler_checker::internal::{CollectTree, FindingClass, IndexSort, Report};
-use growler_checker::verdict::Anomaly;
+use growler_checker::verdict::stats::Stats;
+use growler_checker::verdict::{Anomaly, Report};
 use serde_json::Value;
 
 use crate::text::words::grouped;

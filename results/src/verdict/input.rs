@@ -4,12 +4,13 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 use growler_checker::Evaluation;
+use growler_checker::accounting::final_coverage::FinalCoverage;
 use growler_checker::anomaly::{NODE_CRASHED, NOT_RECOVERED, admits};
+use growler_checker::evaluation::{features_of, with_run};
+use growler_checker::finding::facts::run::RunFacts;
 use growler_checker::finding::{Finding, Note, NoteKind};
-use growler_checker::internal::facts::run::RunFacts;
-use growler_checker::internal::features::{FeatureSupport, features_of};
-use growler_checker::internal::{FinalCoverage, Report, with_run};
-use growler_checker::verdict::{Anomaly, Validity};
+use growler_checker::verdict::features::FeatureSupport;
+use growler_checker::verdict::{Anomaly, Report, Validity};
 
 use super::busy_time::BusyTime;
 use super::errors::ErrorCounts;

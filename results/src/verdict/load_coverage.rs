@@ -1,7 +1,7 @@
 //! Measures what a run's load covered, from one chunk of its history at a time.
 
+use growler_checker::accounting::final_coverage::RunCoverage;
 use growler_checker::history::{Event, EventType, History, Operation};
-use growler_checker::internal::RunCoverage;
 use growler_checker::verdict::Dropped;
 
 use super::contention::Exposure;

@@ -3,7 +3,6 @@
 //!
 //! An *agent* is growler's process on a node's host. A *probe* is a request that tests whether a node serves. Probes are sent in
 //! *rounds*, after a heal or at the end of the load.
-#![allow(missing_docs, reason = "internal, and most names suffice")]
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

@@ -13,7 +13,7 @@
 
 mod crash_causes;
 mod crashes;
-pub(crate) mod failovers;
+pub mod failovers;
 mod outages;
 mod supervised;
 #[cfg(test)]

@@ -9,8 +9,8 @@
 
 use std::collections::BTreeMap;
 
+use growler_checker::collections::index_sort::IndexSort;
 use growler_checker::history::{Event, EventType, Name, Process};
-use growler_checker::internal::IndexSort;
 use rustc_hash::FxHashMap;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -74,7 +74,6 @@ impl FailureReason {
 /// Formats a sorted table of reasons as one pair for each function and outcome: a label such as `cas fail`, and a list of the
 /// first `LISTED_MAX` reasons with their counts, followed by the count of the rest.
 #[must_use]
-#[doc(hidden)]
 pub fn failure_lines(table: &[FailureReason]) -> Vec<(String, String)> {
     let same = |a: &FailureReason, b: &FailureReason| (&a.f, a.kind) == (&b.f, b.kind);
     let line = |rows: &[FailureReason]| {

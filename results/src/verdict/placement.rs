@@ -5,10 +5,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use growler_checker::anomaly::{MISPLACED_REPLICA, UNDER_REPLICATED};
+use growler_checker::collections::collect_tree::CollectTree;
 use growler_checker::finding::Finding;
-use growler_checker::internal::facts::run::RunFacts;
-use growler_checker::internal::{CollectTree, Report};
-use growler_checker::verdict::CheckResult;
+use growler_checker::finding::facts::run::RunFacts;
+use growler_checker::verdict::{CheckResult, Report};
 use serde::{Deserialize, Serialize};
 
 use super::{run_finding, run_report};
@@ -75,7 +75,6 @@ impl FinalPlacement {
     }
 
     /// Checks the placement like `check`, and returns the check's name with a report that keeps each finding's structured facts.
-    #[doc(hidden)]
     #[must_use]
     pub fn report(&self) -> (&'static str, Report) {
         let mut report = run_report(self.cells.iter().flat_map(|cell| self.findings(cell)));

@@ -27,10 +27,9 @@ use std::collections::{BTreeMap, BTreeSet, HashSet};
 
 use growler_checker::Evaluation;
 use growler_checker::anomaly::{METASTABLE_FAILURE, NODE_CRASHED, NOT_RECOVERED, SLO_MISSED, UNAVAILABLE};
+use growler_checker::evaluation::{Obstacle, cases_of, obstacles_with_baseline};
 use growler_checker::finding::Finding;
-use growler_checker::internal::api::cases_of;
-use growler_checker::internal::{Obstacle, Report, obstacles_with_baseline};
-use growler_checker::verdict::Validity;
+use growler_checker::verdict::{Report, Validity};
 use serde::{Deserialize, Serialize};
 
 use super::errors::RequestError;

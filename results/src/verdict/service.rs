@@ -5,9 +5,9 @@
 
 use growler_checker::Evaluation;
 use growler_checker::anomaly::{DIVERGED, NOT_RECOVERED, UNAVAILABLE};
+use growler_checker::finding::facts::eventual::EventualFacts;
+use growler_checker::finding::facts::run::RunFacts;
 use growler_checker::finding::{Facts, Finding, Note};
-use growler_checker::internal::facts::eventual::EventualFacts;
-use growler_checker::internal::facts::run::RunFacts;
 use growler_checker::verdict::{Anomaly, Validity};
 use serde::{Deserialize, Serialize};
 

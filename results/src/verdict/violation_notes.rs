@@ -6,9 +6,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use growler_checker::finding::Finding;
-use growler_checker::internal::Report;
-use growler_checker::internal::{Stat, Stats};
-use growler_checker::verdict::{Facets, Validity};
+use growler_checker::verdict::stats::{Stat, Stats};
+use growler_checker::verdict::{Facets, Report, Validity};
 
 use super::findings::total;
 use crate::text::words::{count, counted, join_and};

@@ -1,6 +1,6 @@
 //! What keeps a baseline useful from release to release, and for the people who edit it.
 
-use growler_checker::internal::api::{RULES_REVISION, RuleChange};
+use growler_checker::api::{RULES_REVISION, RuleChange};
 
 use super::*;
 

@@ -160,7 +160,6 @@ pub trait Backend: Send + Sync {
     async fn scan(&self, range: ScanRange, consistency: Consistency) -> Result<Page, BackendError>;
 
     /// The item operations with the errors that [`BackendError`] lacks. Only the store's own backends have them.
-    #[doc(hidden)]
     fn item_store(&self) -> Option<ItemStoreRef<'_>> {
         None
     }

@@ -64,7 +64,6 @@ impl Exception {
 /// An error response.
 #[derive(Clone, Debug, PartialEq, thiserror::Error)]
 #[error("{exception:?}: {message}")]
-#[allow(missing_docs, reason = "the fields are those of the store's own type")]
 pub struct ApiError {
     pub exception: Exception,
     pub message: String,

@@ -128,13 +128,11 @@ impl KeyAttribute {
 
 impl Extras {
     /// Whether a change of an item changes anything besides.
-    #[doc(hidden)]
     pub fn follow_changes(&self) -> bool {
         !self.local.is_empty() || self.remembers_changes()
     }
 
     /// Whether a change of an item must be remembered: for a stream, global indexes, other regions or the archive.
-    #[doc(hidden)]
     pub fn remembers_changes(&self) -> bool {
         let is_exported = self.tags.contains_key(GLOBAL) || self.tags.contains_key(ARCHIVING);
         !self.global.is_empty() || self.stream().is_some() || is_exported

@@ -1,7 +1,6 @@
 //! The data that nodes log, store and exchange: commands, messages, the partition map and row formats.
 
 pub(crate) mod cluster_message;
-#[doc(hidden)]
 pub mod command;
 pub(crate) mod control;
 pub mod derived;
@@ -16,5 +15,4 @@ pub(crate) mod table;
 pub mod transaction;
 pub mod types;
 pub(crate) mod usage;
-#[doc(hidden)]
 pub mod wire;

@@ -8,6 +8,5 @@ pub(crate) mod peers;
 pub(crate) mod pipeline;
 pub(crate) mod planted_bugs;
 pub(crate) mod propose;
-#[doc(hidden)]
 pub mod raft_group;
 pub(crate) mod snapshot_transfer;

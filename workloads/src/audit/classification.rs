@@ -4,10 +4,10 @@
 
 use growler_checker::anomaly::descriptor::{CauseRule, Defect, Descriptor};
 use growler_checker::anomaly::{Anomaly, Facet, LOST_WRITE};
+use growler_checker::api::Feature;
+use growler_checker::finding::facts::api::ApiFacts;
 use growler_checker::finding::{Facts, Finding};
 use growler_checker::history::{INDEX_READ, Operation};
-use growler_checker::internal::api::Feature;
-use growler_checker::internal::facts::api::ApiFacts;
 
 use super::cause::{CONDITIONAL, Cause};
 use super::guarantee::Guarantee;
@@ -55,7 +55,6 @@ impl Evidence {
 
     /// Describes a finding with its facts. A loss that the API calls suggest counts as that loss, even if the finding is named
     /// after a stale read that fits too: whether reads are stale is for the other runs to show.
-    #[doc(hidden)]
     #[must_use]
     pub fn of(run: &'static Guarantee, finding: &Finding, operations: &[Operation<'_>]) -> Self {
         let request = RequestDefect::of(finding);
@@ -71,7 +70,6 @@ impl Evidence {
     }
 
     /// For a finding of the workload `api`, the names of the features of the request at fault.
-    #[doc(hidden)]
     #[must_use]
     pub fn request_features(&self) -> Vec<&'static str> {
         self.request.iter().flat_map(|request| request.features.iter()).map(Feature::name).collect()

@@ -6,11 +6,11 @@
 //! A guarantee that the defect itself contradicts is still broken: an ignored condition breaks `cas-register` too.
 //! Features are coarse, so a defect can hide a real race in the same kind of request until it is fixed.
 
+use growler_checker::api::Feature::*;
+use growler_checker::api::{Feature, Features, Kind};
+use growler_checker::finding::facts::api::ApiFacts;
 use growler_checker::finding::{Facts, Finding};
 use growler_checker::history::INDEX_READ;
-use growler_checker::internal::api::Feature::{self, *};
-use growler_checker::internal::api::{Features, Kind};
-use growler_checker::internal::facts::api::ApiFacts;
 
 use super::cause::Cause;
 

@@ -42,9 +42,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use futures_util::future::join_all;
-use growler_checker::internal::api::{
-    Call, Recorded, Request, Role, Schema, StreamProbe, StreamQuestion, Style, Text,
-};
+use growler_checker::api::{Call, Recorded, Request, Role, Schema, StreamProbe, StreamQuestion, Style, Text};
 use serde::Deserialize;
 use serde_json::{Value, json};
 

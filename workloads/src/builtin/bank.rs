@@ -13,8 +13,10 @@ mod accounts;
 mod openings;
 mod transfers;
 
+use growler_checker::collections::collect_tree::CollectTree;
 use growler_checker::history::EventType;
-use growler_checker::internal::{BANK_PROMISES, CollectTree, bank_checks};
+use growler_checker::invariants::transfers::serial::BANK_PROMISES;
+use growler_checker::model::bank::bank_checks;
 use growler_checker::verdict::Check;
 use serde::Serialize;
 use serde_json::Map;

@@ -5,7 +5,7 @@
 
 mod increments;
 
-use growler_checker::internal::features::TRIES;
+use growler_checker::verdict::features::TRIES;
 
 use crate::descriptor::prelude::*;
 use crate::dynamodb::AttributeValue;

@@ -7,11 +7,11 @@ mod generator;
 use futures_util::future::join_all;
 use growler_checker::convergence::staleness::Staleness;
 use growler_checker::dynamodb::deadline;
+use growler_checker::dynamodb::indexes::backfill::{REJECTED, REQUESTED};
 use growler_checker::dynamodb::indexes::{self, LOCAL_INDEX, WithIndexEntries};
 use growler_checker::dynamodb::item::{INDEX_KEY, INDEX_KEYS};
 use growler_checker::dynamodb::projection::index_entry;
 use growler_checker::history::{INDEX_READ, INDEX_STATUS};
-use growler_checker::internal::features::{REJECTED, REQUESTED};
 use growler_checker::verdict::Check;
 use serde_json::json;
 

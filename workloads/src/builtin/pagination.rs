@@ -5,9 +5,9 @@
 //!
 //! That takes five items of 300 KB and about 3,000 write units, so it is skipped with `--table` or a cap on units.
 
+use growler_checker::dynamodb::error_class::concerns_access;
 use growler_checker::dynamodb::item::LARGE;
-use growler_checker::internal::concerns_access;
-use growler_checker::internal::features::TRIES;
+use growler_checker::verdict::features::TRIES;
 
 use crate::builtin::items::{GET, Items, Mix, PUT, QUERY, SCAN, UPDATE, read, write};
 use crate::descriptor::prelude::*;

@@ -15,7 +15,6 @@ impl Kind {
 
 /// What is done to one request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
-#[allow(missing_docs, reason = "`sentence` describes each")]
 pub enum Effect {
     ErrorAfterWrite,
     NoResponse,

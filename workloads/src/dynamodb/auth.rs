@@ -3,6 +3,6 @@
 pub(crate) mod aws_cli;
 pub(crate) mod credential_cache;
 pub mod credentials;
-pub(crate) mod profile;
+pub mod profile;
 pub(crate) mod settings;
 pub(crate) mod signer;

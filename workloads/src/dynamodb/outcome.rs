@@ -10,7 +10,7 @@ pub use growler_checker::history::CONDITION_FAILED;
 use growler_checker::history::EventType;
 use std::fmt;
 
-use growler_checker::internal::is_cancelled_as_invalid;
+use growler_checker::dynamodb::error_class::is_cancelled_as_invalid;
 use serde_json::Value;
 
 use super::extension::Versioning;

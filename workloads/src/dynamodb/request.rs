@@ -19,7 +19,6 @@ pub trait Request: Serialize + Send + Sync {
     /// The API that it is one of, with its version.
     const API: &'static str = "DynamoDB_20120810";
     /// Whether the response keeps its empty items and the spelling of its numbers, because a model judges them.
-    #[doc(hidden)]
     const IS_VERBATIM: bool = false;
 }
 

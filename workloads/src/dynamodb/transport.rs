@@ -1,6 +1,6 @@
 //! How a request reaches a server: endpoints, regions, connections, proxies and TLS.
 
-pub(crate) mod aws_host;
+pub mod aws_host;
 pub(crate) mod connection;
 pub(crate) mod endpoint;
 pub(crate) mod proxy;

@@ -102,14 +102,12 @@ impl Call {
     }
 
     /// A call of a function of the user's own model.
-    #[doc(hidden)]
     #[must_use]
     pub fn custom(f: &'static str, key: Option<String>, value: Value) -> Self {
         Self::new(f, key, value, Returns::Anything)
     }
 
     /// Its key and its argument.
-    #[doc(hidden)]
     #[must_use]
     pub fn arguments(&self) -> (Option<String>, Value) {
         (self.key.clone(), self.value.clone())
@@ -155,7 +153,6 @@ impl Call {
     }
 
     /// A result as the history records it.
-    #[doc(hidden)]
     pub fn result(&self, value: Option<Value>) -> Result<Option<Value>, String> {
         self.typed_result(value.as_ref()).or_else(|why| {
             value.filter(|value| self.is_checked && self.can_record(value)).map(Some).ok_or(why)

@@ -13,8 +13,8 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
+use growler_checker::collections::collect_tree::CollectTree;
 use growler_checker::history::{Event, EventType, REPLICA_READ, Version};
-use growler_checker::internal::CollectTree;
 use serde_json::Value;
 
 use super::final_reads::refused_by_cap;

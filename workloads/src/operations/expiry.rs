@@ -6,7 +6,7 @@
 use std::time::SystemTime;
 
 use growler_checker::history::EventType;
-pub(crate) use growler_checker::internal::features::EXPIRY;
+pub(crate) use growler_checker::verdict::features::EXPIRY;
 
 use crate::dynamodb::Number;
 use crate::workload::{Completion, Invocation};

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use growler_checker::internal::{concerns_access, says_unsupported};
+use growler_checker::dynamodb::error_class::{concerns_access, says_unsupported};
 
 use crate::dynamodb::{Client, Failure};
 

@@ -10,9 +10,10 @@
 
 use std::collections::BTreeMap;
 
+use growler_checker::dynamodb::indexes::backfill::ADDED_INDEX;
 use growler_checker::finding::{Note, NoteKind};
-pub(crate) use growler_checker::internal::features::FeatureSupport;
-use growler_checker::internal::features::{ADDED_INDEX, FeatureStatus};
+use growler_checker::verdict::features::FeatureStatus;
+pub(crate) use growler_checker::verdict::features::FeatureSupport;
 
 use crate::dynamodb::{Answer, Client};
 use crate::set_up::error::{PrepareError, rejects_shape};

@@ -6,8 +6,8 @@
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
-use growler_checker::internal::ErrorClass;
-use growler_checker::internal::features::TRIES;
+use growler_checker::dynamodb::error_class::ErrorClass;
+use growler_checker::verdict::features::TRIES;
 use growler_clock::Moment;
 use parking_lot::Mutex;
 

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use growler_checker::internal::concerns_access;
+use growler_checker::dynamodb::error_class::concerns_access;
 use parking_lot::Mutex;
 
 use super::leftovers::{LISTER, PAGES_OF_NAMES, endless};

@@ -1,7 +1,5 @@
 //! One request for one call, over connections that are kept, through proxies and TLS.
 
-#![allow(missing_docs, clippy::unwrap_used, reason = "a test")]
-
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;

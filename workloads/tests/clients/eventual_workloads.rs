@@ -1,7 +1,5 @@
 //! The workloads of stores that promise no more than to converge, against a small one that keeps versions.
 
-#![allow(missing_docs, clippy::unwrap_used, reason = "a test")]
-
 use std::collections::BTreeSet;
 use std::time::Duration;
 

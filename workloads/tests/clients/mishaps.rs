@@ -1,7 +1,5 @@
 //! Requests that go wrong on their way: what the server gets, what the client is told, and that neither makes the history lie.
 
-#![allow(missing_docs, clippy::unwrap_used, reason = "a test")]
-
 use std::time::Duration;
 
 use crate::clients::support::{DEADLINE, Reply, Seen, Server, endpoint, factory};

@@ -1,7 +1,5 @@
 //! Every row of the outcome table, against a server that produces that very answer.
 
-#![allow(missing_docs, clippy::unwrap_used, reason = "a test")]
-
 use std::collections::BTreeSet;
 use std::time::Duration;
 

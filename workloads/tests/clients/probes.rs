@@ -1,7 +1,5 @@
 //! What the register workloads find out before their load: recorded like all operations, right or wrong.
 
-#![allow(missing_docs, clippy::unwrap_used, reason = "a test")]
-
 use crate::clients::support::fake::{Gaps, dynamodb};
 use crate::clients::support::{Probed, Reply, Seen, Server};
 use growler_checker::history::EventType;

@@ -1,8 +1,6 @@
 //! Every kind of answer that the client reads, from a server that writes it oddly: what can only mean one thing is
 //! taken for that and counted, and what means nothing is told with its beginning.
 
-#![allow(missing_docs, clippy::unwrap_used, reason = "a test")]
-
 use crate::clients::support::fake::{Gaps, dynamodb};
 use crate::clients::support::{DEADLINE, Probed, Reply, Seen, Server, client, endpoint, try_factory};
 use growler_checker::history::EventType;

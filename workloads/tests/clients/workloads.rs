@@ -1,7 +1,5 @@
 //! The workloads against a small DynamoDB: what they send, and what they record.
 
-#![allow(missing_docs, clippy::unwrap_used, reason = "a test")]
-
 use std::collections::BTreeSet;
 use std::time::Duration;
 

@@ -24,7 +24,6 @@ facts! {
 
 /// Requests to empty tables, of which the last gets a wrong response.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-#[allow(missing_docs, reason = "internal, and most names suffice")]
 pub struct Counterexample {
     pub tables: Vec<Schema>,
     pub requests: Vec<Arc<Request>>,

@@ -21,7 +21,6 @@ use stream::StreamFacts;
 /// The facts of a finding about DynamoDB's API. JSON has no tag for the variant, because the rule's name identifies it.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(untagged)]
-#[allow(missing_docs, reason = "internal, and the names suffice")]
 pub enum DynamodbFacts {
     Call(CallFacts),
     Index(IndexFacts),
@@ -30,7 +29,6 @@ pub enum DynamodbFacts {
 
 /// One response that breaks a rule of its API call.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-#[allow(missing_docs, reason = "internal, and most names suffice")]
 pub struct CallFacts {
     #[serde(flatten)]
     pub rule: CallRule,
@@ -45,7 +43,6 @@ pub struct CallFacts {
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(untagged)]
-#[allow(missing_docs, reason = "internal, and the names suffice")]
 pub enum CallRule {
     Response(ResponseRule),
     Page(PageRule),

@@ -76,7 +76,6 @@ impl LazyValue {
 
     /// Deserializes the value as a `T`. A value kept as text is parsed without being cached; packed steps are unpacked and
     /// cached.
-    #[doc(hidden)]
     pub fn parse<T: DeserializeOwned>(&self) -> Result<T, serde_json::Error> {
         match &self.0 {
             State::Text(text, _) => serde_json::from_str(text.get()),
@@ -85,7 +84,6 @@ impl LazyValue {
     }
 
     /// Whether it is a JSON object that is kept as text.
-    #[doc(hidden)]
     #[must_use]
     pub fn is_text(&self) -> bool {
         matches!(self.0, State::Text(..))

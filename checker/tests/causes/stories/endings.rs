@@ -1,7 +1,7 @@
 //! The rule for final states in every data model: what proves a loss, a divergence and convergence.
 
+use growler_checker::evaluation::{Obstacle, obstacles};
 use growler_checker::history::{Event, EventType, HistoryBuilder};
-use growler_checker::internal::{Obstacle, obstacles};
 use growler_checker::{Evaluation, Options};
 use serde_json::{Value, json};
 

@@ -1,8 +1,8 @@
 //! Lag or a loss: every model gives each short story the verdict that the manual does, and accuses no store that only lags.
 
 use growler_checker::Evaluation;
+use growler_checker::evaluation::{Obstacle, obstacles};
 use growler_checker::history::{Event, EventType, Process};
-use growler_checker::internal::{Obstacle, obstacles};
 use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
 use serde_json::{Value, json};

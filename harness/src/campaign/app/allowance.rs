@@ -1,6 +1,6 @@
 //! `--allow KIND[:OPERATION[:TABLE]]`: findings that are reported, but do not fail the test.
 
-use growler_workloads::internal::{Kind, Rule};
+use growler_workloads::deviation::{Kind, Rule};
 
 use crate::spec::What;
 use crate::spec::hint::proposal;

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use anyhow::Context;
 use growler_store::node::Style;
-use growler_workloads::internal::{DeviationProxy, Effect, Journal, Policy, Precedent, ProxyOptions};
+use growler_workloads::deviation::{DeviationProxy, Effect, Journal, Policy, Precedent, ProxyOptions};
 
 use crate::spec::Store;
 use crate::target::{Bundled, BundledOptions, Scratch};

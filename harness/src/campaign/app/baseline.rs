@@ -2,9 +2,9 @@
 
 use std::path::Path;
 
-use growler_results::internal::{BaselineFile, KnownFinding};
+use growler_results::files::baseline_file::{BaselineFile, KnownFinding};
 use growler_results::run::RunError;
-use growler_workloads::internal::Kind;
+use growler_workloads::deviation::Kind;
 
 use super::finding::Finding;
 use super::gate::{DeviationCase, Gate};

@@ -3,7 +3,7 @@
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
-use growler_workloads::internal::{Applied, Effect, Filter, Rule, Shape, Target};
+use growler_workloads::deviation::{Applied, Effect, Filter, Rule, Shape, Target};
 
 /// Any test is expected to survive so many retries.
 pub(super) const RETRIES_TOLERATED: usize = 3;

@@ -9,7 +9,8 @@ mod tests;
 
 use std::collections::HashSet;
 
-use growler_results::internal::{AppFailure, CommandResult, ReportedTest, TestOutcome, masked_command};
+use growler_results::app::{AppFailure, CommandResult, ReportedTest, TestOutcome};
+use growler_results::text::redaction::known::masked_command;
 
 use self::frames::{Frame, stack};
 use self::messages::{ends_section, error_message, final_lines, first_lines, heading};

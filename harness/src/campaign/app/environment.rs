@@ -4,7 +4,7 @@ use std::io;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 
-use growler_workloads::internal::configured_endpoints;
+use growler_workloads::dynamodb::auth::profile::configured_endpoints;
 use tokio::process::Command;
 
 use crate::target::Scratch;

@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use growler_results::internal::{BaselineFile, KnownFinding};
-use growler_workloads::internal::{Kind, Rule, Shape, Survey};
+use growler_results::files::baseline_file::{BaselineFile, KnownFinding};
+use growler_workloads::deviation::{Kind, Rule, Shape, Survey};
 
 use super::allowance::{Allowance, is_allowed};
 use super::run::Run;

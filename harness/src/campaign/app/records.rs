@@ -5,11 +5,11 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use anyhow::Context;
-use growler_results::internal::{
+use growler_results::app::{
     AppFailure, AppFile, AppFinding, CallFilter, DeviationRecord, ExchangeRecord, FixedNames, RuleScope,
-    redacted_arguments,
 };
-use growler_workloads::internal::{Effect, Exchange, Fields, Filter, Names, Precedent, Rule, Shape};
+use growler_results::text::redaction::supplied::redacted_arguments;
+use growler_workloads::deviation::{Effect, Exchange, Fields, Filter, Names, Precedent, Rule, Shape};
 use serde_json::Value;
 
 use super::diagnosis::{line_of_failure, list_failures};

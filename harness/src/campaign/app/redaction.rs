@@ -1,8 +1,9 @@
 //! Finds the secrets in an application's data: the values of attributes whose names suggest one.
 
-use growler_results::internal::{AppFailure, SecretSet, masked_output};
+use growler_results::app::AppFailure;
 use growler_results::secrets::{REDACTED, is_secret};
-use growler_workloads::internal::Exchange;
+use growler_results::text::redaction::known::{SecretSet, masked_output};
+use growler_workloads::deviation::Exchange;
 use serde_json::Value;
 
 use super::run::Run;

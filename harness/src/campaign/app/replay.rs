@@ -5,9 +5,9 @@ use std::io::IsTerminal;
 use std::time::Duration;
 
 use anyhow::{Context, bail, ensure};
-use growler_results::internal::{AppFile, AppFinding, FindingStatus, Tally};
+use growler_results::app::{AppFile, AppFinding, FindingStatus, Tally};
 use growler_results::verdict::Verdict;
-use growler_workloads::internal::{Policy, Precedent, Rule};
+use growler_workloads::deviation::{Policy, Precedent, Rule};
 
 use super::finding::Finding;
 use super::gate::Gate;

@@ -4,8 +4,8 @@ use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use growler_results::internal::CommandResult;
-use growler_workloads::internal::{Applied, Effect, Journal, Rule};
+use growler_results::app::CommandResult;
+use growler_workloads::deviation::{Applied, Effect, Journal, Rule};
 
 use super::test_report::TestReport;
 

@@ -9,9 +9,9 @@ mod entry;
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
 
-use growler_checker::internal::IndexSort;
-use growler_results::internal::Coverage;
-use growler_workloads::internal::{Effect, Kind, Rule, Shape, Survey, Target};
+use growler_checker::collections::index_sort::IndexSort;
+use growler_results::app::Coverage;
+use growler_workloads::deviation::{Effect, Kind, Rule, Shape, Survey, Target};
 use rand::SeedableRng;
 use rand::rngs::ChaCha8Rng;
 use rand::seq::SliceRandom;

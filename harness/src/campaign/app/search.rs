@@ -19,8 +19,8 @@ mod trial;
 
 use std::collections::BTreeSet;
 
-use growler_results::internal::FindingStatus;
-use growler_workloads::internal::Rule;
+use growler_results::app::FindingStatus;
+use growler_workloads::deviation::Rule;
 
 pub(super) use self::experiment::Experiment;
 

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
-use growler_results::internal::{AppFailure, ReportedTest};
+use growler_results::app::{AppFailure, ReportedTest};
 
 /// What passes or fails.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -106,7 +106,7 @@ impl TestReport {
 
 #[cfg(test)]
 mod tests {
-    use growler_results::internal::TestOutcome;
+    use growler_results::app::TestOutcome;
 
     use super::*;
 

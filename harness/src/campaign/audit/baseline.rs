@@ -6,7 +6,8 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use growler_results::audit::Audit;
-use growler_results::internal::{BaselineFile, Record};
+use growler_results::baseline::Record;
+use growler_results::files::baseline_file::BaselineFile;
 use growler_results::run::RunError;
 use growler_results::verdict::Verdict;
 

@@ -6,7 +6,7 @@
 
 use std::time::Duration;
 
-use growler_checker::internal::IndexSort;
+use growler_checker::collections::index_sort::IndexSort;
 
 use crate::run::Need;
 use crate::spec::TestSpec;

@@ -16,10 +16,10 @@ use std::collections::BTreeSet;
 
 use growler_checker::anomaly::admits;
 use growler_checker::anomaly::dynamodb::{ATTRIBUTE_NOT_REMOVED, is_specific};
+use growler_checker::api::Feature;
 use growler_checker::finding::BaselineStatus;
-use growler_checker::internal::api::Feature;
 use growler_results::audit::{Answer, Asked, Audit, FindingCount};
-use growler_results::internal::Changes;
+use growler_results::baseline::Changes;
 use growler_results::verdict::Verdict;
 use growler_workloads::audit::Cause;
 

@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use growler_results::internal::{BaselineFile, Planner};
+use growler_results::baseline::Planner;
+use growler_results::files::baseline_file::BaselineFile;
 use growler_workloads::audit::Guarantee;
 
 use crate::spec::LONGEST;

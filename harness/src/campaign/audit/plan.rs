@@ -6,11 +6,11 @@ use std::time::Duration;
 
 use anyhow::{Context, ensure};
 use growler_checker::anomaly::dynamodb::ATTRIBUTE_NOT_REMOVED;
-use growler_checker::internal::CollectTree;
+use growler_checker::collections::collect_tree::CollectTree;
 use growler_results::audit::Audit;
 use growler_workloads::audit::{GUARANTEES, Guarantee};
-use growler_workloads::internal::table_kind_of;
-use growler_workloads::internal::{TableKind, table_kind};
+use growler_workloads::descriptor::TableKind;
+use growler_workloads::registry::{table_kind, table_kind_of};
 use serde_json::json;
 
 use super::budget::Budget;

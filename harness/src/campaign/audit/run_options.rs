@@ -4,7 +4,7 @@
 
 use clap::parser::ValueSource;
 use clap::{Arg, ArgAction, ArgMatches, Args, Command, FromArgMatches};
-use growler_workloads::internal::TableKind;
+use growler_workloads::descriptor::TableKind;
 use serde_json::Value;
 
 use crate::spec::{

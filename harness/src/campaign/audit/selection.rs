@@ -7,7 +7,7 @@
 
 use anyhow::{bail, ensure};
 use clap::Args;
-use growler_checker::internal::IndexSort;
+use growler_checker::collections::index_sort::IndexSort;
 use growler_workloads::audit::{GUARANTEES, Guarantee};
 use growler_workloads::workload::Description;
 

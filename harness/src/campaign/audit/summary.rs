@@ -4,8 +4,8 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use growler_checker::anomaly::dynamodb::{ATTRIBUTE_NOT_REMOVED, is_specific};
+use growler_checker::collections::index_sort::IndexSort;
 use growler_checker::finding::Severity;
-use growler_checker::internal::IndexSort;
 use growler_checker::sensitivity::is_judged;
 use growler_results::audit::{Answer, Asked, CauseGroup, FindingCount};
 use growler_results::verdict::{Exposure, Limitation, Verdict};

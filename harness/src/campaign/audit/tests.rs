@@ -1,8 +1,8 @@
 //! Which guarantees the findings of an audit break, and what it reports.
 
+use growler_checker::api::{Feature, Kind};
 use growler_checker::finding::Facts;
-use growler_checker::internal::api::{Feature, Kind};
-use growler_checker::internal::facts::api::ApiFacts;
+use growler_checker::finding::facts::api::ApiFacts;
 use growler_results::audit::Answer::{self, Broken, Kept, NotOffered, NotShown};
 use growler_results::suite::{Row, Run, junit, page};
 use growler_workloads::audit::GUARANTEES;

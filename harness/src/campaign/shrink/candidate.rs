@@ -4,7 +4,7 @@ use std::ops::Range;
 use std::time::Duration;
 
 use growler_nemesis::PlannedFault;
-use growler_nemesis::internal::Scenario;
+use growler_nemesis::scenario::step::Scenario;
 use serde_json::Value;
 
 use crate::clock::nanoseconds;

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use clap::{Args, value_parser};
-use growler_checker::internal::IndexSort;
+use growler_checker::collections::index_sort::IndexSort;
 use serde::Serialize;
 
 use super::candidate::{Candidate, time_of};

@@ -3,7 +3,7 @@
 use std::fmt;
 
 use anyhow::{Context, bail};
-use growler_checker::internal::IndexSort;
+use growler_checker::collections::index_sort::IndexSort;
 use growler_results::suite::Map;
 use growler_results::verdict::Verdict;
 use serde::de::{self, MapAccess, SeqAccess, Visitor};

@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use growler_checker::finding::NoteKind;
-use growler_results::internal::minor_notes;
 use growler_results::suite::{Ending, Row, Run, Shard, SuiteFile, count};
+use growler_results::summary::run::minor_notes;
 use growler_results::verdict::{Results, Verdict};
 use serde_json::Value;
 
@@ -161,7 +161,7 @@ pub(super) fn without_options(command: &[String], options: &[&str]) -> Vec<Strin
 #[cfg(test)]
 mod tests {
     use growler_checker::finding::Note;
-    use growler_results::internal::VerdictInput;
+    use growler_results::verdict::input::VerdictInput;
     use serde_json::json;
 
     use super::*;

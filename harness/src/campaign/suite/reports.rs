@@ -6,9 +6,11 @@ use std::fs::File;
 use std::path::{Path, PathBuf};
 
 use growler_results::audit::Audit;
-use growler_results::internal::{SuiteRuns, Summary, json_file};
 use growler_results::schema::Versioned;
+use growler_results::suite::runs::SuiteRuns;
 use growler_results::suite::{SuiteFile, SuiteFolder, page};
+use growler_results::summary::data::Summary;
+use growler_results::text::escape::json_file;
 use growler_results::verdict::Verdict;
 
 pub(crate) struct Reports {

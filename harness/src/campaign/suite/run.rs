@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use std::time::Instant;
 
 use futures_util::future::join_all;
-use growler_checker::internal::CollectTree;
+use growler_checker::collections::collect_tree::CollectTree;
 use growler_checker::verdict::Validity;
 use growler_results::Results;
 use growler_results::suite::{Measured, Row, Run, SuiteFile, SuiteFolder};

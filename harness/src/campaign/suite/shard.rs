@@ -7,7 +7,7 @@ use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 use std::time::Duration;
 
-use growler_checker::internal::IndexSort;
+use growler_checker::collections::index_sort::IndexSort;
 
 /// An estimate of a run's set-up, recovery and checking.
 const OVERHEAD: Duration = Duration::from_secs(5);

@@ -4,7 +4,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use growler_checker::anomaly::{SLO_MISSED, admits};
-use growler_results::internal::{Decision, SequentialTest};
+use growler_results::analysis::objective::sequential::{Decision, SequentialTest};
 use growler_results::objective::{Objective, Status};
 use growler_results::performance::{Metric, Scope};
 use growler_results::verdict::{Results, Verdict};

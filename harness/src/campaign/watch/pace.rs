@@ -9,7 +9,8 @@
 use std::fmt;
 use std::time::Duration;
 
-use growler_workloads::internal::{TableKind, table_kind};
+use growler_workloads::descriptor::TableKind;
+use growler_workloads::registry::table_kind;
 
 use crate::spec::TestSpec;
 

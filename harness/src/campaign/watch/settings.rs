@@ -5,8 +5,10 @@ use std::time::Duration;
 
 use anyhow::bail;
 use clap::Args;
-use growler_nemesis::internal::Property;
-use growler_workloads::internal::{TableKind, WORKLOADS, table_kind};
+use growler_nemesis::fault::properties::Property;
+use growler_workloads::builtin::WORKLOADS;
+use growler_workloads::descriptor::TableKind;
+use growler_workloads::registry::table_kind;
 use growler_workloads::workload::Mode;
 
 use super::alarm::AlarmOptions;

@@ -4,8 +4,8 @@ use std::path::Path;
 use std::sync::Arc;
 
 use growler_checker::anomaly::SLO_MISSED;
-use growler_results::internal::Summary;
 use growler_results::schema::Versioned;
+use growler_results::summary::data::Summary;
 use growler_results::verdict::{Results, Verdict};
 use tokio::sync::mpsc::Receiver;
 

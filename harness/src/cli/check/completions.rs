@@ -3,9 +3,8 @@
 //! A consistency model that needs real time is replaced by a weaker one that does not. A violation of the weaker one
 //! also violates the original, but a pass proves nothing about it.
 
-use growler_checker::internal::Report;
 use growler_checker::transactions::{LEVELS, Level, Within, find};
-use growler_checker::verdict::Validity;
+use growler_checker::verdict::{Report, Validity};
 use serde_json::Value;
 
 pub(super) const NOTE: &str =

@@ -1,8 +1,8 @@
 //! Suggests `--initial` for a history whose objects did not start empty.
 
+use growler_checker::evaluation::batches::Storage;
 use growler_checker::finding::Note;
 use growler_checker::initial::held_at_first;
-use growler_checker::internal::batches::Storage;
 use serde_json::Value;
 
 use crate::judge::Loaded;

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use anyhow::{anyhow, bail};
 use growler_checker::history::Operation;
-use growler_results::internal::Operations;
+use growler_results::history::long::Operations;
 use growler_results::objective::{Assessment, Objective};
 use growler_results::performance::{Metric, NEIGHBOUR_GROUPS, Scope};
 use growler_results::plan::PlanFile;

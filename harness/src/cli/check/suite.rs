@@ -12,10 +12,11 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 
 use anyhow::Context;
-use growler_results::internal::{SuiteRuns, Summary};
 use growler_results::run::read_json;
 use growler_results::schema::Versioned;
+use growler_results::suite::runs::SuiteRuns;
 use growler_results::suite::{Run, SuiteFile, SuiteFolder};
+use growler_results::summary::data::Summary;
 use growler_results::verdict::{Results, Verdict};
 
 use crate::campaign::suite::{add_note, add_results};

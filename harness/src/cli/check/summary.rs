@@ -1,7 +1,8 @@
 //! The summary of `growler check` on one history.
 
 use growler_results::RecordedRun;
-use growler_results::internal::{Recording, Summary};
+use growler_results::files::recording::Recording;
+use growler_results::summary::data::Summary;
 use growler_results::test_file::command_line;
 use growler_results::verdict::{Results, Verdict};
 

@@ -3,7 +3,8 @@
 use std::path::Path;
 
 use anyhow::bail;
-use growler_results::internal::{BaselineFile, ResultDirectory};
+use growler_results::files::baseline_file::BaselineFile;
+use growler_results::files::directory::ResultDirectory;
 use growler_results::run::RunError;
 
 /// Rejects an output path that is a baseline file (a list of known anomalies), or one of the files that growler keeps in a result

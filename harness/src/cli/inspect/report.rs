@@ -3,9 +3,14 @@
 use std::path::PathBuf;
 
 use clap::Args;
-use growler_results::internal::{AppFolder, Limits, Reading, ResultDirectory, SuiteRuns, Summary};
+use growler_results::app::AppFolder;
+use growler_results::files::directory::ResultDirectory;
+use growler_results::files::recording::Reading;
+use growler_results::history::limits::Limits;
 use growler_results::run::{RunFolder, read_json};
+use growler_results::suite::runs::SuiteRuns;
 use growler_results::suite::{SuiteFile, SuiteFolder};
+use growler_results::summary::data::Summary;
 use growler_results::verdict::Verdict;
 
 use crate::error::{Blame, CommandError};

@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, anyhow, bail};
 use clap::Args;
-use growler_checker::internal::CollectTree;
+use growler_checker::collections::collect_tree::CollectTree;
 use growler_store::admin::{AdminRequest, ClusterView, PartitionView};
 use growler_store::peer::Secret;
 use serde_json::json;

@@ -4,7 +4,7 @@
 
 use anyhow::ensure;
 use growler_store::node::Style;
-use growler_workloads::internal::{Effect, Kind, Policy, Rule};
+use growler_workloads::deviation::{Effect, Kind, Policy, Rule};
 
 use crate::campaign::app::kinds;
 use crate::terminal::say;

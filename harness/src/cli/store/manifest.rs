@@ -5,7 +5,7 @@ use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, bail, ensure};
-use growler_store::internal::has_data;
+use growler_store::node::has_data;
 use serde::{Deserialize, Serialize};
 
 use crate::spec::{Store, StoreNode, Topology};

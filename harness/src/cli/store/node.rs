@@ -7,7 +7,7 @@ use std::{io, thread};
 
 use anyhow::{Context, anyhow, ensure};
 use clap::Args;
-use growler_checker::internal::CollectTree;
+use growler_checker::collections::collect_tree::CollectTree;
 use growler_results::verdict::Verdict;
 use growler_store::deployment::Deployment;
 use growler_store::node::{NodeConfig, Style, deployment, run_in};

@@ -3,7 +3,7 @@
 use growler_checker::history::{Event, HistoryBuilder};
 use growler_checker::linearizability::Linearizable;
 use growler_checker::verdict::{Anomaly, Check, CheckResult, Validity};
-use growler_results::internal::VerdictInput;
+use growler_results::verdict::input::VerdictInput;
 use growler_results::verdict::{Expectations, OpCounts, Results, Verdict};
 
 use super::*;

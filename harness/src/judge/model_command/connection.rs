@@ -10,7 +10,7 @@ use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
-use growler_checker::internal::as_given;
+use growler_checker::history::json_line::numbers::as_given;
 use serde::Deserialize;
 use serde_json::value::RawValue;
 use serde_json::{Value, json};

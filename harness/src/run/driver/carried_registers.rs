@@ -201,7 +201,7 @@ impl Generator for Carrying {
         }
     }
 
-    fn races(&self) -> Option<&dyn growler_workloads::internal::RaceSource> {
+    fn races(&self) -> Option<&dyn growler_workloads::race_source::RaceSource> {
         self.workload.races()
     }
 

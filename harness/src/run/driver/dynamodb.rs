@@ -17,19 +17,21 @@ use async_trait::async_trait;
 use growler_checker::finding::Note;
 use growler_checker::verdict::Check;
 use growler_nemesis::cluster::Cluster;
-use growler_results::internal::nodes::{RequestError, Round};
 use growler_results::verdict::Limitation;
-use growler_workloads::Observer;
-use growler_workloads::audit;
+use growler_results::verdict::errors::RequestError;
+use growler_results::verdict::node_events::Round;
 use growler_workloads::dynamodb::outcome::is_refusal;
 use growler_workloads::dynamodb::{
     CapReached, Caps, Client, ClientFactory, CredentialCache, Failure, exchange,
 };
 use growler_workloads::generator::final_reads;
-use growler_workloads::internal::{DynamoDbWorkload, PrepareError, keys_written_once};
+use growler_workloads::generator::written_once::keys_written_once;
 use growler_workloads::probe::Canary;
+use growler_workloads::registry::DynamoDbWorkload;
+use growler_workloads::set_up::error::PrepareError;
 use growler_workloads::tables::{Tables, Tracker};
 use growler_workloads::workload::{Executor, Generator, Mode, Sender, Service, SetUpError, Workload};
+use growler_workloads::{Observer, audit};
 use tokio::sync::Mutex;
 use tokio::task::JoinSet;
 

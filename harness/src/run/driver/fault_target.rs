@@ -7,11 +7,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
+use growler_nemesis::cluster::lease::NodeLeases;
+use growler_nemesis::cluster::trap::CrashPoints;
 use growler_nemesis::cluster::{
     Clocks, Cluster, ClusterError, CustomFaults, Disks, Membership, Mishap, Mishaps, Network, NodeName,
     Placements, Processes, Requests, Roles, Splits,
 };
-use growler_nemesis::internal::{CrashPoints, NodeLeases};
 use growler_workloads::dynamodb::{ClientFactory, mishaps};
 
 /// What injects request faults: growler's own clients, or the proxies of external ones.

@@ -6,7 +6,9 @@
 use std::fmt;
 use std::time::Duration;
 
-use growler_workloads::internal::{Cost, Load, Spending, descriptor, spending, sweep_operations};
+use growler_workloads::builtin::api::sweep_operations;
+use growler_workloads::descriptor::cost::{Cost, Load, Spending, spending};
+use growler_workloads::registry::descriptor;
 use growler_workloads::workload::Mode;
 
 use crate::clock::nanoseconds;

@@ -4,7 +4,8 @@
 //! it in *batches*, each of which holds some of its keys.
 
 use growler_checker::transactions::Isolation;
-use growler_workloads::internal::{Footprint, descriptor};
+use growler_workloads::descriptor::cost::Footprint;
+use growler_workloads::registry::descriptor;
 use nix::sys::statvfs::statvfs;
 
 use super::estimate::{LATENCY, operations};

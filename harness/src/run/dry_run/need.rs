@@ -17,9 +17,10 @@ use growler_nemesis::Plan;
 use growler_results::objective::Objective;
 use growler_results::performance::{Figure, Metric, Scope};
 use growler_results::verdict::OPEN_MIN;
-use growler_workloads::internal::{
-    Contribution, REMOTE_SESSIONS, Spending, TableKind, descriptor, table_kind,
-};
+use growler_workloads::builtin::api::REMOTE_SESSIONS;
+use growler_workloads::descriptor::TableKind;
+use growler_workloads::descriptor::cost::{Contribution, Spending};
+use growler_workloads::registry::{descriptor, table_kind};
 use growler_workloads::tables::Tables;
 use growler_workloads::workload::{Context, Invocation, Next};
 

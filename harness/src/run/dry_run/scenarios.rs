@@ -4,9 +4,11 @@
 
 use std::time::Duration;
 
-use growler_nemesis::internal::{
-    DISK_SCENARIOS, DrawnScenario, LAG_SCENARIOS, Omission, Scenario, built_in_scenarios,
-};
+use growler_nemesis::scenario::catalogue::built_in_scenarios;
+use growler_nemesis::scenario::disk_scenarios::{DISK_SCENARIOS, DrawnScenario};
+use growler_nemesis::scenario::lag::LAG_SCENARIOS;
+use growler_nemesis::scenario::omission::Omission;
+use growler_nemesis::scenario::step::Scenario;
 
 use crate::run::faults::omissions;
 use crate::spec::{TestSpec, missing_crash_points};

@@ -7,8 +7,9 @@
 
 use growler_checker::Evaluation;
 use growler_checker::finding::{Note, NoteKind};
-use growler_results::internal::{LoadCoverage, PhaseKind};
+use growler_results::files::phase_kind::PhaseKind;
 use growler_results::plan::PlanFile;
+use growler_results::verdict::load_coverage::LoadCoverage;
 use growler_results::verdict::{Coverage, Exposure, OPEN_MIN};
 use growler_workloads::dynamodb::outcome::is_refusal;
 
@@ -72,7 +73,10 @@ impl Ending {
             final_reads_ns: PhaseKind::FinalReads.find(timings).map(|phase| phase.start_ns),
             reads: self.context.spec.custom_model().map(|model| model.reads),
             is_refusal,
-            expected: growler_results::internal::ExpectedRejections::of(&self.run.test, &self.stored_plan()),
+            expected: growler_results::history::expected_rejections::ExpectedRejections::of(
+                &self.run.test,
+                &self.stored_plan(),
+            ),
         }
     }
 

@@ -1,6 +1,7 @@
 //! Runs the steps after the load so that neither a lack of memory nor Ctrl-C can keep a run from writing its verdict.
 
-use growler_results::internal::{Limits, Reading, Recording};
+use growler_results::files::recording::{Reading, Recording};
+use growler_results::history::limits::Limits;
 use growler_results::verdict::Verdict;
 use growler_results::{RecordedRun, RunFolder};
 use growler_workloads::dynamodb::outcome::is_refusal;

@@ -8,9 +8,9 @@ use std::sync::atomic::Ordering;
 use std::sync::mpsc::{Receiver, RecvTimeoutError};
 use std::time::{Duration, Instant};
 
+use growler_checker::evaluation::batches::growing::Growing;
 use growler_checker::finding::Finding;
 use growler_checker::history::Event;
-use growler_checker::internal::batches::Growing;
 
 use super::Shared;
 

@@ -6,13 +6,17 @@
 use std::time::Duration;
 
 use growler_checker::finding::{Note, NoteKind};
-use growler_nemesis::internal::{
-    Change, FaultFacts, Property, Scenario, ScenarioOutcome, ScenarioReport, Topology, may_have_one_leader,
-};
+use growler_nemesis::fault::facts::FaultFacts;
+use growler_nemesis::fault::membership::Change;
+use growler_nemesis::fault::properties::Property;
 use growler_nemesis::run::Outage;
+use growler_nemesis::scenario::scheduler::ScenarioReport;
+use growler_nemesis::scenario::step::{Scenario, ScenarioOutcome};
+use growler_nemesis::scenario::topology::{Topology, may_have_one_leader};
 use growler_nemesis::{Outcome, Plan, PlannedFault};
-use growler_results::internal::nodes::{FailoverCount, NodeEvent, Time};
 use growler_results::test_file::Disruptions;
+use growler_results::verdict::node_events::{NodeEvent, Time};
+use growler_results::verdict::nodes::failovers::FailoverCount;
 
 use super::{maintenance, omissions};
 use crate::spec::TestSpec;

@@ -7,10 +7,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use growler_nemesis::PlannedFault;
-use growler_nemesis::internal::{
-    LoadMix, LoadState, Observation, ScenarioHost, ScenarioProgress, Served, WitnessOrder,
+use growler_nemesis::run::scenarios::ScenarioHost;
+use growler_nemesis::scenario::messages::{
+    LoadMix, LoadState, Observation, ScenarioProgress, Served, WitnessOrder,
 };
-use growler_results::internal::nodes::{FailoverCount, NodeEvent, Round, Time};
+use growler_results::verdict::node_events::{NodeEvent, Round, Time};
+use growler_results::verdict::nodes::failovers::FailoverCount;
 use parking_lot::Mutex;
 use tokio::sync::mpsc::UnboundedReceiver;
 

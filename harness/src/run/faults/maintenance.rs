@@ -10,7 +10,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use growler_checker::finding::{Note, NoteKind};
 use growler_nemesis::Roster;
 use growler_nemesis::cluster::{Cluster, NodeName, ProcessState};
-use growler_results::internal::nodes::{NodeEvent, Period, Time};
+use growler_results::verdict::node_events::{NodeEvent, Period, Time};
 use rand::rngs::ChaCha8Rng;
 use rand::seq::IndexedRandom;
 use rand::{RngExt, SeedableRng};

@@ -9,7 +9,7 @@
 use std::time::Duration;
 
 use growler_checker::finding::{Note, NoteKind};
-use growler_workloads::internal::RaceSource;
+use growler_workloads::race_source::RaceSource;
 use tokio::sync::{oneshot, watch};
 
 use super::{Load, Mode};

@@ -14,12 +14,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use growler_checker::history::Operation;
-use growler_checker::internal::was_never_sent;
+use growler_checker::history::unsent::was_never_sent;
 use growler_nemesis::Plan;
-use growler_nemesis::internal::Property;
+use growler_nemesis::fault::properties::Property;
 use growler_nemesis::run::Outage;
 use growler_nemesis::stage::Capability;
-use growler_results::internal::Operations;
+use growler_results::history::long::Operations;
 use growler_results::plan::PlanFile;
 use growler_workloads::dynamodb::exchange;
 use growler_workloads::workload::{BACK_OFF, Invocation};

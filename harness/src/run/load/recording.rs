@@ -11,9 +11,9 @@
 use std::time::Duration;
 
 use growler_checker::history::{Event, EventType, Number, Process};
-use growler_nemesis::internal::Served;
-use growler_results::internal::hold_for_session;
-use growler_workloads::internal::StaleFinals;
+use growler_nemesis::scenario::messages::Served;
+use growler_results::history::writer::hold_for_session;
+use growler_workloads::generator::stale_finals::StaleFinals;
 use growler_workloads::workload::{Completion, Invocation, Service};
 use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 

@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use growler_nemesis::Plan;
 use growler_nemesis::cluster::LoadControl;
-use growler_nemesis::internal::Property;
+use growler_nemesis::fault::properties::Property;
 
 use super::{Crowd, Load};
 use crate::spec::TestSpec;

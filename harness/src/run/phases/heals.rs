@@ -6,9 +6,9 @@
 use std::collections::BTreeSet;
 
 use growler_nemesis::cluster::{ClusterError, ProcessState};
-use growler_nemesis::internal::FaultFacts;
+use growler_nemesis::fault::facts::FaultFacts;
 use growler_nemesis::{NOT_REACHED, NemesisReport, Outcome, Plan};
-use growler_results::internal::nodes::{NodeEvent, Period, Time};
+use growler_results::verdict::node_events::{NodeEvent, Period, Time};
 use growler_results::visible::without_secrets;
 use tokio::task::JoinHandle;
 

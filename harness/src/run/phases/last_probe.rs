@@ -3,8 +3,10 @@
 //! A *probe* is a request outside the history, which is repeated until it is served or its deadline passes. A *round* is a set of
 //! probes that begin together, as after a heal.
 
-use growler_results::internal::nodes::{NodeEvent, Occasion, Readability, Time, judge_nodes};
-use growler_workloads::internal::{TableKind, table_kind};
+use growler_results::verdict::node_events::{NodeEvent, Occasion, Time};
+use growler_results::verdict::nodes::{Readability, judge_nodes};
+use growler_workloads::descriptor::TableKind;
+use growler_workloads::registry::table_kind;
 use growler_workloads::workload::Mode;
 
 use super::Scene;

@@ -10,9 +10,10 @@ use std::time::Duration;
 
 use growler_checker::history::{Event, EventType, Process};
 use growler_nemesis::cluster::NemesisEvent;
-use growler_nemesis::internal::{ScenarioReport, run_scenarios};
+use growler_nemesis::run::scenarios::run_scenarios;
+use growler_nemesis::scenario::scheduler::ScenarioReport;
 use growler_nemesis::{Nemesis, NemesisReport, Plan};
-use growler_results::internal::nodes::{NodeEvent, Round};
+use growler_results::verdict::node_events::{NodeEvent, Round};
 use tokio::task::JoinHandle;
 
 use super::{EndReason, LOOK_EVERY, Scene};

@@ -15,7 +15,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use growler_results::internal::nodes::NodeEvent;
+use growler_results::verdict::node_events::NodeEvent;
 use parking_lot::Mutex;
 use serde_json::json;
 use tokio::task::JoinSet;

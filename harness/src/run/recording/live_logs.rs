@@ -4,15 +4,14 @@
 //! redacted copies, so it holds no secret even if growler is killed.
 
 use std::collections::BTreeMap;
-use std::fs;
-use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::mpsc::channel;
 use std::thread::{self, JoinHandle};
+use std::{fs, io};
 
 use anyhow::Context;
-use growler_nemesis::internal::keep_logs_in;
+use growler_nemesis::process::kept_log::keep_logs_in;
 
 use super::log_copy::LogCopy;
 use super::log_times::LogTimes;

@@ -7,7 +7,7 @@ use std::io::{self, ErrorKind, Write};
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 
-use growler_results::internal::OutputRedactor;
+use growler_results::text::redaction::stream::OutputRedactor;
 
 use super::line_file::LineFile;
 

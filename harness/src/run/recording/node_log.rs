@@ -5,8 +5,8 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use growler_results::internal::json_line;
-use growler_results::internal::nodes::{NodeEvent, Round};
+use growler_results::text::escape::json_line;
+use growler_results::verdict::node_events::{NodeEvent, Round};
 use parking_lot::Mutex;
 
 use super::line_file::LineFile;

@@ -14,8 +14,8 @@ use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
-use growler_results::internal::nodes::NodeEvent;
 use growler_results::test_file::{BusyPeriod, OutsideCpu};
+use growler_results::verdict::node_events::NodeEvent;
 use parking_lot::Mutex;
 
 use self::cpu_times::CpuTimes;

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use growler_checker::finding::{Note, NoteKind};
 use growler_checker::history::{Event, EventType, Process};
-use growler_results::internal::nodes::Time;
+use growler_results::verdict::node_events::Time;
 use serde_json::json;
 
 use crate::clock::{RunClock, nanoseconds};

@@ -17,8 +17,9 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use growler_clock::timeout;
-use growler_results::internal::masked_output;
-use growler_results::internal::nodes::{ProbeRequest, RequestError};
+use growler_results::text::redaction::known::masked_output;
+use growler_results::verdict::errors::RequestError;
+use growler_results::verdict::node_events::ProbeRequest;
 use growler_workloads::workload::Service;
 use tokio::time::sleep;
 

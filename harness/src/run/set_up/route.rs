@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use growler_nemesis::Roster;
 use growler_nemesis::plan::Outcome;
-use growler_results::internal::nodes::{NodeEvent, ProbeRequest};
+use growler_results::verdict::node_events::{NodeEvent, ProbeRequest};
 use growler_workloads::workload::{Mode, Service};
 use itertools::Itertools;
 use tokio::task::JoinSet;

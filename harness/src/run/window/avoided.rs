@@ -11,7 +11,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use growler_clock::Moment;
-use growler_results::internal::nodes::{Occasion, Round};
+use growler_results::verdict::node_events::{Occasion, Round};
 use growler_workloads::workload::Mode;
 use tokio::task::JoinSet;
 

@@ -21,7 +21,8 @@ use std::net::SocketAddr;
 
 use anyhow::ensure;
 use growler_nemesis::network::switch::SwitchNetwork;
-use growler_workloads::internal::{TableKind, table_kind};
+use growler_workloads::descriptor::TableKind;
+use growler_workloads::registry::table_kind;
 use growler_workloads::workload::Description;
 use itertools::Itertools;
 use serde::Deserialize;

@@ -3,8 +3,9 @@
 //! A *mechanism* is something that a cluster file can put around its nodes for faults: network namespaces, clocks or disks. An
 //! *agent* is a growler process on a node's host, which injects the node's faults.
 
+use growler_nemesis::agent::protocol::Facility;
 use growler_nemesis::cluster::Unavailable;
-use growler_nemesis::internal::{Facility, Property};
+use growler_nemesis::fault::properties::Property;
 use growler_nemesis::stage::Capability;
 
 use super::{ClusterFile, Lifecycle};

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use anyhow::{Context, bail};
 use growler_nemesis::network::switch::SwitchNetwork;
-use growler_results::internal::values::is_name_character;
+use growler_results::text::values::is_name_character;
 
 use super::agent::have_agents;
 use super::{Lifecycle, Maintenance, NetworkKind, Node, Ports, Text, Variables, Written, are_processes};

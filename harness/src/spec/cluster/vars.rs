@@ -6,8 +6,8 @@
 use std::collections::BTreeMap;
 
 use anyhow::{anyhow, bail};
-use growler_results::internal::SecretSet;
-use growler_results::internal::values::is_name_character;
+use growler_results::text::redaction::known::SecretSet;
+use growler_results::text::values::is_name_character;
 use minijinja::context;
 use minijinja::value::Serde;
 use serde::{Deserialize, Serialize};

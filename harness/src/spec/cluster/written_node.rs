@@ -8,7 +8,7 @@ use std::num::NonZeroU16;
 use std::time::Duration;
 
 use anyhow::{Context, bail};
-use growler_checker::internal::CollectTree;
+use growler_checker::collections::collect_tree::CollectTree;
 use nix::sys::signal::Signal;
 use serde::Deserialize;
 use toml::Spanned;

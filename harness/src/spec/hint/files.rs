@@ -5,7 +5,7 @@
 use std::path::{Path, PathBuf};
 
 use anyhow::anyhow;
-use growler_results::internal::ResultDirectory;
+use growler_results::files::directory::ResultDirectory;
 use growler_results::test_file::command_line;
 use toml::de::{DeTable, DeValue};
 

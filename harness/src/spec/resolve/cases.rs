@@ -6,8 +6,10 @@
 use std::collections::BTreeSet;
 
 use anyhow::{anyhow, bail, ensure};
-use growler_results::internal::{Gate, expand_case_pattern};
-use growler_workloads::internal::{CasePlan, Extent, is_aws_host, is_case, is_hazard, sweep_ids};
+use growler_results::baseline::{Gate, expand_case_pattern};
+use growler_workloads::builtin::api::{is_case, is_hazard, sweep_ids};
+use growler_workloads::case_plan::{CasePlan, Extent};
+use growler_workloads::dynamodb::transport::aws_host::is_aws_host;
 use wildmatch::WildMatch;
 
 use crate::spec::{API, TestOptions, sweep_of};

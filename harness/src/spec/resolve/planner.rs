@@ -26,9 +26,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::bail;
-use growler_nemesis::internal::{DISK_SCENARIOS, Property, built_in_scenarios};
-use growler_results::internal::{Gate, Planner};
-use growler_workloads::internal::{TableKind, table_kind};
+use growler_nemesis::fault::properties::Property;
+use growler_nemesis::scenario::catalogue::built_in_scenarios;
+use growler_nemesis::scenario::disk_scenarios::DISK_SCENARIOS;
+use growler_results::baseline::{Gate, Planner};
+use growler_workloads::descriptor::TableKind;
+use growler_workloads::registry::table_kind;
 
 use crate::mechanism::Mechanism;
 use crate::spec::options::{PLAN_RANDOM, PLAN_SCENARIOS};

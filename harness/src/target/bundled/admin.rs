@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use growler_checker::internal::CollectTree;
+use growler_checker::collections::collect_tree::CollectTree;
 use growler_store::admin::{AdminRequest, ClusterView, call};
 use growler_store::peer::Secret;
 use growler_store::world::{HostClock, Rng, SimDisk, TokioNet, TokioSpawn, World};

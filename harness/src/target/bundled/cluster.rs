@@ -9,7 +9,7 @@ use std::time::Duration;
 use anyhow::Context;
 use async_trait::async_trait;
 use futures_util::future::join_all;
-use growler_checker::internal::CollectTree;
+use growler_checker::collections::collect_tree::CollectTree;
 use growler_nemesis::cluster::{
     Clocks, Cluster, ClusterError, Membership, Network, NodeName, PlacedPartition, Placement, Placements,
     ProcessState, Processes, Roles, Splits,

@@ -12,7 +12,7 @@ use std::time::Duration;
 use anyhow::Context;
 use growler_nemesis::cluster::CLIENTS;
 use growler_nemesis::{Link, NodeCommand, ProxyNetwork};
-use growler_store::internal::has_data;
+use growler_store::node::has_data;
 
 use super::node_error::FatalError;
 use crate::spec::{NodeState, Store, StoreNode};

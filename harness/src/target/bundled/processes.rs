@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use futures_util::future::join_all;
-use growler_checker::internal::IndexSort;
+use growler_checker::collections::index_sort::IndexSort;
 use growler_clock::timeout;
 use growler_nemesis::cluster::{ClusterError, NodeName, ProcessState, Processes, Shutdown};
 use growler_nemesis::{Exit, LocalProcesses, NodeCommand, ProxyNetwork};
@@ -83,7 +83,7 @@ impl NodeProcesses {
     pub(crate) fn own_exit_time(&self, name: &str) -> Option<std::time::Instant> {
         self.all()
             .iter()
-            .find_map(|node| growler_nemesis::internal::latest_own_exit(&node.process, name))
+            .find_map(|node| growler_nemesis::process::own_exits::latest_own_exit(&node.process, name))
             .map(|exit| exit.time)
     }
 

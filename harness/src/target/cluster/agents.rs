@@ -22,20 +22,22 @@ use anyhow::{Context, bail, ensure};
 use async_trait::async_trait;
 use futures_util::future::join_all;
 use growler_nemesis::ProxyNetwork;
+use growler_nemesis::agent::companion_log::ProcessEnd;
+use growler_nemesis::agent::protocol::{Cgroup, ConnectError, Effect, Facility, LogStatus, NodeSpec};
+use growler_nemesis::agent::remote_node::{EarlyEnd, RemoteNode};
+use growler_nemesis::agent::session::AgentConfig;
+use growler_nemesis::agent::traffic::OwnTraffic;
+use growler_nemesis::cluster::lease::{LeaseExpiry, NodeLeases};
 use growler_nemesis::cluster::{ClusterError, NodeName};
-use growler_nemesis::internal::{
-    AgentConfig, Cgroup, ConnectError, EarlyEnd, Effect, Facility, LeaseExpiry, LogStatus, NodeLeases,
-    NodeSpec, OwnTraffic, ProcessEnd, RemoteNode, ServerEnd,
-};
-use growler_results::internal::masked_output;
+use growler_nemesis::platform::server_watch::ServerEnd;
 use growler_results::test_file::command_line;
+use growler_results::text::redaction::known::masked_output;
 use parking_lot::Mutex;
 use tokio::sync::OnceCell;
 
 use super::error;
 use super::heal::{self, Heal, HealReport, HealTracker, OpenFault};
-use crate::spec::stored_text;
-use crate::spec::{ClusterFile, Variables};
+use crate::spec::{ClusterFile, Variables, stored_text};
 
 /// Long enough for a connected agent to confirm that it has outlived its node.
 pub(super) const CONFIRMATION_TIME: Duration = Duration::from_secs(10);

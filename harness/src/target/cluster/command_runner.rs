@@ -24,7 +24,7 @@ use std::time::{Duration, Instant};
 
 use growler_clock::Moment;
 use growler_nemesis::cluster::{NodeName, ProcessState};
-use growler_results::internal::masked_output;
+use growler_results::text::redaction::known::masked_output;
 use parking_lot::{MappedMutexGuard, Mutex, MutexGuard};
 use tokio::sync::OwnedMutexGuard;
 

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::Arc;
 
-use growler_results::internal::masked_output;
+use growler_results::text::redaction::known::masked_output;
 
 use super::OwnCluster;
 use super::command_runner::CommandRunner;

@@ -6,10 +6,13 @@
 
 use std::time::Instant;
 
+use growler_nemesis::agent::exit_log;
+use growler_nemesis::agent::exit_log::RemoteExit;
 use growler_nemesis::cluster::{NodeName, Processes};
-use growler_nemesis::internal::{self as nemesis, RemoteExit};
-use growler_results::internal::last_log_lines;
-use growler_results::internal::nodes::{
+use growler_nemesis::platform::server_watch;
+use growler_nemesis::process::own_exits;
+use growler_results::files::node_log::last_log_lines;
+use growler_results::verdict::node_events::{
     Controller, EndCause, Exit, ExitKind, NodeEvent, ProcessEnd, Setting, Time,
 };
 
@@ -53,13 +56,13 @@ impl OwnCluster {
     }
 
     pub(in crate::target) fn own_exit_time(&self, node: &str) -> Option<Instant> {
-        nemesis::latest_own_exit(&self.nodes.processes, node).map(|exit| exit.time)
+        own_exits::latest_own_exit(&self.nodes.processes, node).map(|exit| exit.time)
     }
 
     /// The last line that a node which is growler's child process logged before `exit`. `None` if there is none.
     pub(in crate::target) fn last_line(&self, exit: &growler_nemesis::Exit) -> Option<String> {
         let log = self.nodes.processes.log(&exit.node)?;
-        let own = nemesis::own_exit_until(&self.nodes.processes, &exit.node, exit.time)?;
+        let own = own_exits::own_exit_until(&self.nodes.processes, &exit.node, exit.time)?;
         last_log_lines(&log, own.log_length).pop()
     }
 
@@ -159,27 +162,27 @@ async fn unless_abandoned<T>(
     }
 }
 
-fn server_end(node: NodeName, at: Time, end: nemesis::ServerEnd) -> NodeEvent {
+fn server_end(node: NodeName, at: Time, end: server_watch::ServerEnd) -> NodeEvent {
     NodeEvent::ServerEnd { node, at, program: end.program, cause: end_cause(end.cause) }
 }
 
-fn end_cause(cause: nemesis::EndCause) -> EndCause {
+fn end_cause(cause: server_watch::EndCause) -> EndCause {
     match cause {
-        nemesis::EndCause::Crash(signal) => EndCause::Crash(signal),
-        nemesis::EndCause::Failure(status) => EndCause::Failure(status),
-        nemesis::EndCause::Killed(signal) => EndCause::Killed(signal),
-        nemesis::EndCause::Exit => EndCause::Exit,
-        nemesis::EndCause::Unknown => EndCause::Unknown,
+        server_watch::EndCause::Crash(signal) => EndCause::Crash(signal),
+        server_watch::EndCause::Failure(status) => EndCause::Failure(status),
+        server_watch::EndCause::Killed(signal) => EndCause::Killed(signal),
+        server_watch::EndCause::Exit => EndCause::Exit,
+        server_watch::EndCause::Unknown => EndCause::Unknown,
     }
 }
 
 fn remote_exit(node: NodeName, exit: &RemoteExit, clock: RunClock) -> NodeEvent {
     let kind = match exit.kind {
-        nemesis::ExitKind::OfStartedNode => ExitKind::OfStartedNode,
-        nemesis::ExitKind::OfForeignNode => ExitKind::OfForeignNode,
-        nemesis::ExitKind::AfterFailedStop => ExitKind::AfterFailedStop,
-        nemesis::ExitKind::WithAgent => ExitKind::WithAgent,
-        nemesis::ExitKind::Unconfirmed => ExitKind::Unconfirmed,
+        exit_log::ExitKind::OfStartedNode => ExitKind::OfStartedNode,
+        exit_log::ExitKind::OfForeignNode => ExitKind::OfForeignNode,
+        exit_log::ExitKind::AfterFailedStop => ExitKind::AfterFailedStop,
+        exit_log::ExitKind::WithAgent => ExitKind::WithAgent,
+        exit_log::ExitKind::Unconfirmed => ExitKind::Unconfirmed,
     };
     NodeEvent::Exit(Exit {
         node,

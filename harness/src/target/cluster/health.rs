@@ -22,7 +22,7 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use growler_clock::{Moment, timeout};
 use growler_nemesis::cluster::{ProcessState, Processes};
-use growler_results::internal::masked_output;
+use growler_results::text::redaction::known::masked_output;
 use growler_results::visible::without_secrets;
 use growler_workloads::dynamodb::Endpoint;
 

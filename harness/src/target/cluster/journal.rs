@@ -14,7 +14,7 @@ use std::os::unix::fs::{DirBuilderExt, MetadataExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, bail};
-use growler_results::internal::SecretSet;
+use growler_results::text::redaction::known::SecretSet;
 use nix::fcntl::{Flock, FlockArg};
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
@@ -246,7 +246,7 @@ mod tests {
 
         let command = Journal::open(&cluster).unwrap().command("kill n1").unwrap();
         assert_eq!(command, "start Rotated7x");
-        assert_eq!(growler_results::internal::masked_output(&command), "start REDACTED");
+        assert_eq!(growler_results::text::redaction::known::masked_output(&command), "start REDACTED");
     }
 
     #[test]

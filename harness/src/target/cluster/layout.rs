@@ -9,9 +9,9 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 
 use anyhow::Context;
-use growler_checker::internal::CollectTree;
+use growler_checker::collections::collect_tree::CollectTree;
 use growler_nemesis::cluster::NodeName;
-use growler_nemesis::internal::{Upstream, bind_proxies};
+use growler_nemesis::network::proxy::upstream::{Upstream, bind_proxies};
 use growler_nemesis::network::switch::SwitchNetwork;
 use growler_nemesis::{Link, NodeCommand, ProxyNetwork};
 

@@ -10,7 +10,8 @@ use std::time::{Duration, Instant};
 
 use growler_nemesis::LocalProcesses;
 use growler_nemesis::cluster::{NodeName, Processes};
-use growler_nemesis::internal::{EndCause, ServerEnd, ServerWatch, find_server, undisturbed_pid};
+use growler_nemesis::platform::server_watch::{EndCause, ServerEnd, ServerWatch, find_server};
+use growler_nemesis::process::own_exits::undisturbed_pid;
 use parking_lot::Mutex;
 use tokio_util::task::AbortOnDropHandle;
 

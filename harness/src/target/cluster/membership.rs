@@ -15,7 +15,7 @@ use async_trait::async_trait;
 use growler_nemesis::cluster::{
     ClusterError, Membership, NodeName, Placement, Placements, ProcessState, Processes, Splits,
 };
-use growler_results::internal::nodes::Action;
+use growler_results::verdict::node_events::Action;
 
 use super::transport::Output;
 use super::{Nodes, error, layout};

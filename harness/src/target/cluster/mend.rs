@@ -5,7 +5,7 @@
 use std::sync::Arc;
 
 use anyhow::Context;
-use growler_checker::internal::CollectTree;
+use growler_checker::collections::collect_tree::CollectTree;
 
 use super::OwnCluster;
 use super::agents::Attempt;

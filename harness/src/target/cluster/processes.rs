@@ -4,8 +4,8 @@ use std::path::PathBuf;
 
 use async_trait::async_trait;
 use growler_nemesis::cluster::{ClusterError, DiskEvent, ProcessState, Processes, Shutdown};
-use growler_nemesis::internal::start_sparing_restarts;
-use growler_results::internal::nodes::Action;
+use growler_nemesis::process::start_sparing_restarts;
+use growler_results::verdict::node_events::Action;
 
 use super::agents::Agents;
 use super::command_runner::Outage;
@@ -13,7 +13,7 @@ use super::{Nodes, error};
 use crate::spec::{Lifecycle, Variables};
 
 fn stack_error(action: &'static str, node: &str, cause: &anyhow::Error) -> ClusterError {
-    error(action, node, &growler_results::internal::masked_output(&format!("{cause:#}")))
+    error(action, node, &growler_results::text::redaction::known::masked_output(&format!("{cause:#}")))
 }
 
 impl Nodes {

@@ -5,7 +5,7 @@
 
 use async_trait::async_trait;
 
-use growler_results::internal::masked_output;
+use growler_results::text::redaction::known::masked_output;
 
 use super::agents::Agents;
 use super::command_runner::CommandRunner;

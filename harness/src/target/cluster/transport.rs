@@ -14,9 +14,9 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use growler_clock::timeout;
-use growler_nemesis::internal::Mark;
 use growler_nemesis::network::switch::SwitchNetwork;
-use growler_results::internal::masked_output;
+use growler_nemesis::platform::mark::Mark;
+use growler_results::text::redaction::known::masked_output;
 use nix::errno::Errno;
 use tokio::net::TcpStream;
 

@@ -10,8 +10,10 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use futures_util::future::join_all;
+use growler_nemesis::agent::plans::fit_to_agents;
 use growler_nemesis::cluster::{CLIENTS, Cluster, NodeName};
-use growler_nemesis::internal::{Property, TrialSite, fit_to_agents};
+use growler_nemesis::fault::kind::TrialSite;
+use growler_nemesis::fault::properties::Property;
 use growler_nemesis::network::grudge::{complete, isolate, merge};
 use growler_nemesis::stage::Capability;
 use growler_nemesis::{Nemesis, Outcome, Plan, PlannedFault, faults};

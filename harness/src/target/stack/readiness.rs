@@ -7,7 +7,7 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use anyhow::bail;
-use growler_nemesis::internal::kept_log;
+use growler_nemesis::process::kept_log::kept_log;
 use itertools::Itertools;
 use jiff::Timestamp;
 use nix::sys::signal::Signal;

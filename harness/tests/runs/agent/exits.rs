@@ -4,8 +4,10 @@ use std::fs;
 use std::process::Command;
 use std::time::{Duration, Instant};
 
+use growler_nemesis::agent::exit_log::{ExitKind, RemoteExit};
+use growler_nemesis::agent::protocol::Effect;
+use growler_nemesis::agent::remote_node::{EarlyEnd, RemoteNode};
 use growler_nemesis::cluster::ProcessState;
-use growler_nemesis::internal::{EarlyEnd, Effect, ExitKind, RemoteExit, RemoteNode};
 use nix::sys::signal::{Signal, kill};
 use serde_json::json;
 

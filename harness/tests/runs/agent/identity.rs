@@ -5,7 +5,8 @@ use std::net::TcpStream;
 use std::process::Command;
 use std::time::{Duration, Instant};
 
-use growler_nemesis::internal::{Effect, RemoteNode};
+use growler_nemesis::agent::protocol::Effect;
+use growler_nemesis::agent::remote_node::RemoteNode;
 use nix::sys::signal::{Signal, kill};
 
 use super::{AGENT, Host, START, read_pid};

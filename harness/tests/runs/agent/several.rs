@@ -4,7 +4,9 @@ use std::fs;
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
-use growler_nemesis::internal::{Cgroup, Effect, EndCause, RemoteNode};
+use growler_nemesis::agent::protocol::{Cgroup, Effect};
+use growler_nemesis::agent::remote_node::RemoteNode;
+use growler_nemesis::platform::server_watch::EndCause;
 use nix::sys::signal::{Signal, kill};
 
 use super::{Host, read_pid};

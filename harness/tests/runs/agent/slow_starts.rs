@@ -3,7 +3,8 @@
 use std::fs;
 use std::time::Duration;
 
-use growler_nemesis::internal::{Effect, RemoteNode};
+use growler_nemesis::agent::protocol::Effect;
+use growler_nemesis::agent::remote_node::RemoteNode;
 use serde_json::{Value, json};
 
 use super::Host;

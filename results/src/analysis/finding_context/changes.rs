@@ -4,8 +4,8 @@
 
 use std::collections::BTreeSet;
 
+use growler_checker::dynamodb::indexes::backfill::REQUESTED;
 use growler_checker::history::{INDEX_STATUS, Operation};
-use growler_checker::internal::features::REQUESTED;
 use serde_json::Value;
 
 use crate::files::contents::Contents;

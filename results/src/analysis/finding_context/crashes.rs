@@ -2,9 +2,9 @@
 //!
 //! Here a *crash* is such a fault, if it killed a node or lost its data. A `Crash` is a node's unexpected exit.
 
+use growler_checker::collections::index_sort::IndexSort;
+use growler_checker::finding::details::Details;
 use growler_checker::history::POLL;
-use growler_checker::internal::IndexSort;
-use growler_checker::internal::details::Details;
 
 use super::RECENT_NS;
 use super::moment::element_reads;

@@ -3,13 +3,13 @@
 //! A counterexample may also cite operations that were right, such as the old write whose value came back. Those are ignored.
 
 use growler_checker::finding::Facts;
+use growler_checker::finding::details::{Details, Expected};
+use growler_checker::finding::facts::bank::BankFacts;
+use growler_checker::finding::facts::eventual::EventualFacts;
+use growler_checker::finding::facts::isolation::IsolationFacts;
+use growler_checker::finding::facts::object::ObjectFacts;
+use growler_checker::finding::facts::register::RegisterFacts;
 use growler_checker::history::Operation;
-use growler_checker::internal::details::{Details, Expected};
-use growler_checker::internal::facts::bank::BankFacts;
-use growler_checker::internal::facts::eventual::EventualFacts;
-use growler_checker::internal::facts::isolation::IsolationFacts;
-use growler_checker::internal::facts::object::ObjectFacts;
-use growler_checker::internal::facts::register::RegisterFacts;
 use growler_checker::verdict::Anomaly;
 
 use crate::analysis::element_reads::ElementReads;

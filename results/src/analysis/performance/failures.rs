@@ -10,7 +10,7 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use growler_checker::internal::ErrorClass;
+use growler_checker::dynamodb::error_class::ErrorClass;
 
 use super::requests::{Load, Origin, Request};
 use crate::files::test_file::TestFile;

@@ -4,7 +4,7 @@
 
 use std::ops::Range;
 
-use growler_checker::internal::{Histogram, Ranks};
+use growler_checker::collections::histogram::{Histogram, Ranks};
 
 use super::requests::{Load, Origin, Request};
 use crate::analysis::availability::overlaps;

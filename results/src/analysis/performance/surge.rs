@@ -15,8 +15,8 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-use growler_checker::internal::IndexSort;
-use growler_checker::internal::facts::run::{Period, RunFacts};
+use growler_checker::collections::index_sort::IndexSort;
+use growler_checker::finding::facts::run::{Period, RunFacts};
 
 use super::measure::starvation;
 use super::requests::{Load, Origin, Request};

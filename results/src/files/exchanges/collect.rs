@@ -6,10 +6,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
+use growler_checker::collections::collect_tree::CollectTree;
+use growler_checker::collections::index_sort::IndexSort;
 use growler_checker::dynamodb::global_table::FINAL_READ;
 use growler_checker::dynamodb::redaction::redact;
 use growler_checker::history::{Operation, Outcome};
-use growler_checker::internal::{CollectTree, IndexSort};
 use growler_checker::verdict::Anomaly;
 
 use super::body::{abbreviate, shorten};

@@ -1,6 +1,6 @@
 //! Values as EDN, so that reading them back gives the same values.
 
-use growler_checker::internal::unmarked;
+use growler_checker::history::json_line::numbers::unmarked;
 use serde_json::Value;
 
 /// Writes a name as a keyword if possible, or else as a string.

@@ -17,8 +17,8 @@
 
 use std::collections::BTreeSet;
 
+use growler_checker::collections::collect_tree::CollectTree;
 use growler_checker::history::{Event, EventType, Key, Operation, Outcome, Process, pair};
-use growler_checker::internal::CollectTree;
 use serde_json::{Value, json};
 
 use super::ExportError;

@@ -12,8 +12,8 @@
 
 use std::collections::{BTreeSet, HashMap};
 
+use growler_checker::collections::collect_tree::CollectTree;
 use growler_checker::history::{Operation, Outcome, POLL, Process};
-use growler_checker::internal::CollectTree;
 use serde_json::Value;
 
 pub(super) const SEND: &str = "send";

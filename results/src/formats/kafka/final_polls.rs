@@ -7,8 +7,8 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
+use growler_checker::collections::collect_tree::CollectTree;
 use growler_checker::history::{Operation, Outcome, POLL, Process};
-use growler_checker::internal::CollectTree;
 use serde_json::Value;
 
 use super::calls::{ASSIGN, CRASH, Call, SEND, Translated, acknowledged, assigned_keys, is_bare_poll};

@@ -3,8 +3,8 @@
 use std::collections::HashMap;
 use std::io;
 
+use growler_checker::collections::index_sort::IndexSort;
 use growler_checker::history::{Event, History};
-use growler_checker::internal::IndexSort;
 use serde_json::{Value, json};
 
 use super::writer::{Slice, Writer};

@@ -8,7 +8,7 @@ use std::collections::BinaryHeap;
 use std::fmt::{self, Display};
 use std::io::{self, Write};
 
-use growler_checker::internal::IndexSort;
+use growler_checker::collections::index_sort::IndexSort;
 use serde_json::{Map, Value, json};
 
 use crate::text::visible::visible;

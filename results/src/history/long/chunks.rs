@@ -1,8 +1,9 @@
 //! Splits a stream of client events into chunks, each a small valid history. An invocation that is still open at the end of a
 //! chunk moves to the chunk that has its completion.
 
+use growler_checker::history::binary::footprint;
+use growler_checker::history::key_groups::first_key;
 use growler_checker::history::{Event, EventType, History, PairError, Process};
-use growler_checker::internal::batches::{first_key, footprint};
 use rustc_hash::FxHashMap;
 
 /// The size in memory at which a chunk is full: some thousands of register operations.

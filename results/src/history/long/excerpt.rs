@@ -4,8 +4,8 @@
 use std::collections::BTreeSet;
 use std::ops::ControlFlow;
 
+use growler_checker::history::key_groups::hash_of;
 use growler_checker::history::{Event, Key};
-use growler_checker::internal::batches::hash_of;
 use growler_checker::verdict::Anomaly;
 use rustc_hash::{FxHashMap, FxHashSet};
 

@@ -3,7 +3,7 @@
 use std::ops::ControlFlow;
 
 use growler_checker::history::Event;
-use growler_checker::internal::batches::{encode, footprint};
+use growler_checker::history::binary::{encode, footprint};
 
 use crate::history::tape::{Tape, word};
 

@@ -4,8 +4,10 @@ use std::ops::ControlFlow;
 use std::path::Path;
 use std::sync::{Arc, OnceLock};
 
+use growler_checker::evaluation::batches::{Extent, Sample};
+use growler_checker::history::binary::decode;
+use growler_checker::history::key_groups::KeyGroups;
 use growler_checker::history::{Event, EventType, History, Names, PairError, Process};
-use growler_checker::internal::batches::{Extent, KeyGroups, Sample, decode};
 use rustc_hash::FxHashMap;
 
 use super::LongHistory;

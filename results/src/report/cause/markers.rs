@@ -2,7 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use growler_checker::internal::{CollectTree, IndexSort};
+use growler_checker::collections::collect_tree::CollectTree;
+use growler_checker::collections::index_sort::IndexSort;
 
 use crate::analysis::finding_context::{Occurrence, Situation, of_partition, title};
 use crate::files::contents::Contents;

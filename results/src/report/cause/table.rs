@@ -5,7 +5,7 @@
 
 use std::io;
 
-use growler_checker::internal::IndexSort;
+use growler_checker::collections::index_sort::IndexSort;
 use serde::Serialize;
 
 use super::excerpt::{self, Budget, Entry, Excerpt};

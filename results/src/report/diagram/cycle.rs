@@ -13,7 +13,7 @@ use growler_checker::anomaly::dynamodb::{
     CONDITION_CHECK_IGNORED, PARTIAL_TRANSACTION, TOKEN_MISMATCH_ACCEPTED,
 };
 use growler_checker::anomaly::{Anomaly, Dependency, DependencyKind, LOST_WRITE};
-use growler_checker::internal::facts::isolation::{IsolationFacts, Write};
+use growler_checker::finding::facts::isolation::{IsolationFacts, Write};
 use serde::Serialize;
 
 use super::{Diagram, Subject};

@@ -5,8 +5,9 @@
 mod lifecycle;
 
 use growler_checker::anomaly::{LOST_ELEMENT, LOST_WRITE, SIBLING_LOST};
+use growler_checker::evaluation::details::returned;
+use growler_checker::finding::details::{Element, ElementRow, Elements, Mismatch, Presence};
 use growler_checker::history::{Operation, Outcome};
-use growler_checker::internal::details::{Element, ElementRow, Elements, Mismatch, Presence, returned};
 use serde::Serialize;
 use serde_json::Value;
 

@@ -3,12 +3,12 @@
 //! Two lanes for one item: its writes and reads in the table, and what each read of the index showed of it. The axis keeps
 //! the order of events but not their distances, since a write takes milliseconds and an index may lag for minutes.
 
+use growler_checker::collections::index_sort::IndexSort;
 use growler_checker::dynamodb::deadline;
 use growler_checker::dynamodb::item::index_key;
+use growler_checker::evaluation::details::precedes;
+use growler_checker::finding::facts::dynamodb::index::{IndexFacts, IndexRule};
 use growler_checker::history::{INDEX_READ, Operation, Outcome};
-use growler_checker::internal::IndexSort;
-use growler_checker::internal::details::precedes;
-use growler_checker::internal::facts::dynamodb::index::{IndexFacts, IndexRule};
 use serde::Serialize;
 use serde_json::Value;
 

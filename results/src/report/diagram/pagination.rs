@@ -5,7 +5,7 @@
 mod pages;
 mod violation;
 
-use growler_checker::internal::facts::dynamodb::CallFacts;
+use growler_checker::finding::facts::dynamodb::CallFacts;
 use serde::Serialize;
 
 use super::table::{Link, Part, Summary, fold, json, text};

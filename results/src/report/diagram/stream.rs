@@ -4,10 +4,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use growler_checker::collections::collect_tree::CollectTree;
 use growler_checker::dynamodb::stream::{Change, StreamRecord};
+use growler_checker::finding::facts::dynamodb::stream::{Evidence, Record, StreamFacts, Write};
 use growler_checker::history::{Key, Operation, Outcome, POLL};
-use growler_checker::internal::CollectTree;
-use growler_checker::internal::facts::dynamodb::stream::{Evidence, Record, StreamFacts, Write};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 

@@ -2,8 +2,8 @@
 
 use std::ops::Range;
 
+use growler_checker::finding::Op;
 use growler_checker::history::{Operation, Outcome};
-use growler_checker::internal::Op;
 use serde::Serialize;
 use serde_json::Value;
 

@@ -7,11 +7,11 @@ use growler_checker::anomaly::descriptor::Descriptor;
 use growler_checker::anomaly::{self, admits, dynamodb};
 use growler_checker::dynamodb::global_table::FINAL_READ;
 use growler_checker::finding::Facts;
+use growler_checker::finding::details::Details;
+use growler_checker::finding::facts::log::{LogFacts, Sighting};
+use growler_checker::finding::facts::object::ObjectFacts;
+use growler_checker::finding::facts::register::{Missed, Order, RegisterFacts};
 use growler_checker::history::{Operation, Outcome, POLL};
-use growler_checker::internal::details::Details;
-use growler_checker::internal::facts::log::{LogFacts, Sighting};
-use growler_checker::internal::facts::object::ObjectFacts;
-use growler_checker::internal::facts::register::{Missed, Order, RegisterFacts};
 use growler_checker::verdict::{Anomaly, Facet};
 use serde_json::Value;
 

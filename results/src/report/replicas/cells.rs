@@ -6,8 +6,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use growler_checker::collections::collect_tree::CollectTree;
+use growler_checker::collections::index_sort::IndexSort;
 use growler_checker::history::{Event, Extra, Operation, Outcome, Timestamp, Version};
-use growler_checker::internal::{CollectTree, IndexSort};
 use serde::Serialize;
 use serde_json::{Value, json};
 
@@ -222,8 +223,7 @@ fn contexts(extras: &[Option<&Extra>]) -> Vec<Option<Cell>> {
 
 #[cfg(test)]
 mod tests {
-    use growler_checker::history::REPLICA_READ;
-    use growler_checker::history::{EventType, Process};
+    use growler_checker::history::{EventType, Process, REPLICA_READ};
     use serde_json::json;
 
     use super::*;

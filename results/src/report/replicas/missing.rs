@@ -1,7 +1,7 @@
 //! The acknowledged writes of a key that some replica lacks, as the rows of a table.
 
+use growler_checker::finding::details::{Replicas, WriteStatus};
 use growler_checker::history::{Operation, Version};
-use growler_checker::internal::details::{Replicas, WriteStatus};
 use growler_checker::verdict::Anomaly;
 use serde::Serialize;
 
@@ -122,8 +122,8 @@ fn plain(version: &Version) -> String {
 
 #[cfg(test)]
 pub(super) mod tests {
+    use growler_checker::evaluation::details::{Setting, details_of};
     use growler_checker::history::{Event, HistoryBuilder, REPLICA_READ};
-    use growler_checker::internal::details::{Setting, details_of};
     use serde_json::{Value, json};
 
     use super::*;

@@ -5,8 +5,8 @@
 //! loss by seconds, and their exact order rarely matters. A write is therefore a mark, not a bar. Only the writes that
 //! the table of missing writes lists get a label, if there is room.
 
+use growler_checker::evaluation::details::is_write;
 use growler_checker::history::{Operation, Outcome, REPLICA_READ};
-use growler_checker::internal::details::is_write;
 use serde::Serialize;
 
 use super::cells::ReplicaValue;

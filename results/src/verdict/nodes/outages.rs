@@ -31,9 +31,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use growler_checker::collections::collect_tree::CollectTree;
+use growler_checker::dynamodb::error_class::ErrorClass::{MissingTable, ServerError, Throttled, TimedOut};
 use growler_checker::finding::Note;
-use growler_checker::internal::CollectTree;
-use growler_checker::internal::ErrorClass::{MissingTable, ServerError, Throttled, TimedOut};
 
 use super::{Cover, Downtime, Excuse, Log, NodeVerdict, Readability};
 use crate::verdict::errors::{ErrorCounts, RequestError};

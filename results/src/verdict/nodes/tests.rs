@@ -7,8 +7,8 @@ mod supervised;
 use Controller::{Agent, Commands, External, Local, Stack};
 use growler_checker::anomaly::{DIVERGED, LOST_WRITE, STALE_READ, UNAVAILABLE, admits};
 use growler_checker::finding::Finding;
-use growler_checker::internal::facts::eventual::EventualFacts;
-use growler_checker::internal::facts::run::RunFacts;
+use growler_checker::finding::facts::eventual::EventualFacts;
+use growler_checker::finding::facts::run::RunFacts;
 use growler_checker::verdict::Anomaly;
 
 use self::story::Failure::{Exits, Hangs, Rejects, Throttles};

@@ -25,7 +25,7 @@ impl Replica {
     }
 
     /// Whether this node may have lost votes, and has not yet copied those of all its peers.
-    pub(crate) fn abstains(&self) -> bool {
+    pub fn abstains(&self) -> bool {
         self.inner.live.lock().abstains
     }
 

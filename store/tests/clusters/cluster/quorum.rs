@@ -8,7 +8,6 @@ use bytes::Bytes;
 use growler_store::api::backend::{Ask, BackendError, Consistency, Extension};
 use growler_store::api::{Backend, Service};
 use growler_store::bugs::Bugs;
-use growler_store::internal::abstains;
 use growler_store::mutation::Action;
 use growler_store::quorum::member::QuorumMember;
 use growler_store::quorum::options::{Options, Quorum, Resolve};
@@ -53,7 +52,7 @@ impl Cluster<QuorumMember> {
     pub(crate) async fn with_bugs(nodes: usize, options: Options, bugs: Bugs) -> Self {
         let cluster = Self::of(nodes, options, bugs).await;
         cluster.all_up().await;
-        let votes = |name: &String| !abstains(cluster.member(name).replica());
+        let votes = |name: &String| !cluster.member(name).replica().abstains();
         cluster
             .eventually("all founders to vote", async || cluster.names.iter().all(votes).then_some(()))
             .await;

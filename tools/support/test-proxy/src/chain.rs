@@ -1,7 +1,7 @@
 //! The chain of modes that a request passes on its way to the server.
 
 use async_trait::async_trait;
-use growler_workloads::internal::responses;
+use growler_workloads::deviation::responses;
 use serde_json::Value;
 
 use crate::injector::Injector;

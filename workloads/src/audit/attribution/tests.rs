@@ -1,6 +1,6 @@
 //! Which guarantees the findings of an audit break, and what it reports.
 
-use growler_checker::internal::api::{Feature, Kind};
+use growler_checker::api::{Feature, Kind};
 
 use super::*;
 use crate::audit::GUARANTEES;

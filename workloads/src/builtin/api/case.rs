@@ -1,6 +1,6 @@
 //! A short sequence of requests with a stable identity. It depends on neither time nor other cases.
 
-use growler_checker::internal::api::{Call, Request};
+use growler_checker::api::{Call, Request};
 
 #[derive(Debug, Clone)]
 pub(super) struct ApiCase {

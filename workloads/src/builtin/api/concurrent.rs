@@ -7,10 +7,11 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use growler_checker::internal::CollectTree;
-use growler_checker::internal::api::{
-    Call, Change, Get, Item, Outcome, Request, Schema, Transition, Write, outcome, transition,
+use growler_checker::api::{
+    Call, Change, Get, Item, Outcome, Request, Schema, Transition, Write, transition,
 };
+use growler_checker::collections::collect_tree::CollectTree;
+use growler_checker::model::api::outcome;
 
 use super::generator::invocation_of;
 use super::grammar::{Pool, Round, Toggle, numbered};

@@ -5,8 +5,8 @@
 
 use std::collections::BTreeMap;
 
-use growler_checker::internal::api::{Call, Poll, Request, Search, Syntax, Text};
-use growler_checker::internal::concerns_access;
+use growler_checker::api::{Call, Poll, Request, Search, Syntax, Text};
+use growler_checker::dynamodb::error_class::concerns_access;
 use serde::de::IgnoredAny;
 use serde::{Serialize, Serializer};
 use serde_json::{Map, Value, json};

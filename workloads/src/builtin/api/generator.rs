@@ -17,10 +17,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use growler_checker::api::{Exchange, Ledger, Outcome, Recorded, Request, Role, Schema, Text};
 use growler_checker::history::Process;
-use growler_checker::internal::api::{
-    self, Exchange, Ledger, Outcome, Recorded, Request, Role, Schema, Text,
-};
+use growler_checker::model::api;
 
 use self::job::{Ended, Job, Shared};
 use self::listeners::{Listener, Listeners};

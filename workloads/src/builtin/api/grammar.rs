@@ -12,10 +12,8 @@ mod writes;
 
 use std::sync::Arc;
 
-use growler_checker::internal::CollectTree;
-use growler_checker::internal::api::{
-    AttributeValue, Call, Item, Request, Schema, Style, Syntax, Text, Type,
-};
+use growler_checker::api::{AttributeValue, Call, Item, Request, Schema, Style, Syntax, Text, Type};
+use growler_checker::collections::collect_tree::CollectTree;
 use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
 

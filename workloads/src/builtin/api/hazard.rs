@@ -1,6 +1,6 @@
 //! Recognises requests that may crash a server. Only the sweep sends those, alone and last.
 
-use growler_checker::internal::api::{Action, Call, Change, Condition, Operand, Path, Request};
+use growler_checker::api::{Action, Call, Change, Condition, Operand, Path, Request};
 
 pub(super) fn may_crash(request: &Request) -> bool {
     let filter = if let Call::Search(search) = &request.call { search.filter.as_ref() } else { None };

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use futures_util::future::join_all;
-use growler_checker::internal::api::{Index, Request, Schema, Text};
+use growler_checker::api::{Index, Request, Schema, Text};
 use parking_lot::Mutex;
 use serde::Serialize;
 use serde_json::Value;

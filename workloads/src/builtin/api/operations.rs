@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use growler_checker::internal::api::{
+use growler_checker::api::{
     Action, AttributeValue, Call, Change, Condition, Get, Item, Operand, Path, Request, Search, Support,
     Syntax, Text, Write,
 };

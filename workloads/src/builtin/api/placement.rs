@@ -7,8 +7,8 @@
 
 use std::collections::{BTreeMap, HashSet};
 
-use growler_checker::internal::api::AttributeValue::{B, N, S};
-use growler_checker::internal::api::{
+use growler_checker::api::AttributeValue::{B, N, S};
+use growler_checker::api::{
     AttributeValue, Call, Condition, Get, Item, Operand, Request, Syntax, Text, Write,
 };
 

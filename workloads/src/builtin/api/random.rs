@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use growler_checker::internal::api::{
+use growler_checker::api::{
     Call, Change, Condition, Database, Get, Poll, RANDOM, Request, Search, Table, Type, Write,
 };
 

@@ -3,11 +3,11 @@
 use std::borrow::Cow;
 use std::collections::BTreeSet;
 
-use growler_checker::finding::{Note, NoteKind};
-use growler_checker::internal::IndexSort;
-use growler_checker::internal::api::{
+use growler_checker::api::{
     Call, Change, Database, Failure, FailureRecord, Kind, Manifest, RANDOM, Request, Schema, Text, Write,
 };
+use growler_checker::collections::index_sort::IndexSort;
+use growler_checker::finding::{Note, NoteKind};
 
 use super::case::ApiCase;
 use super::{REMOTE_SESSIONS, random, sweep, tables};

@@ -15,7 +15,7 @@
 use std::collections::HashSet;
 use std::sync::Arc;
 
-use growler_checker::internal::api::{
+use growler_checker::api::{
     Call, Database, Ending, Failure, Feature, Features, Get, Kind, Purpose, Request, Search, Write,
 };
 

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use growler_checker::internal::api::AttributeValue::{L, M, N, S};
-use growler_checker::internal::api::{
+use growler_checker::api::AttributeValue::{L, M, N, S};
+use growler_checker::api::{
     Action, AttributeValue, Call, Change, Condition, Get, Item, Operand, Request, Search, Style, Syntax,
     Write,
 };

@@ -2,9 +2,7 @@
 
 use std::time::Duration;
 
-use growler_checker::internal::api::{
-    AttributeValue, Call, Change, IteratorType, Schema, StreamQuestion, Write,
-};
+use growler_checker::api::{AttributeValue, Call, Change, IteratorType, Schema, StreamQuestion, Write};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 

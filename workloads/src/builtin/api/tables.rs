@@ -1,7 +1,7 @@
 //! The logical tables of the cases. A few cover all kinds of keys, projections and streams, since each costs time and money.
 
-use growler_checker::internal::api::Type::{B, N, S};
-use growler_checker::internal::api::{Attribute, Index, KeySchema, Projection, Schema, Type, ViewType};
+use growler_checker::api::Type::{B, N, S};
+use growler_checker::api::{Attribute, Index, KeySchema, Projection, Schema, Type, ViewType};
 
 /// Without indexes or a stream.
 pub(super) const PLAIN: &str = "plain";

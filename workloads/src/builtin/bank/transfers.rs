@@ -9,7 +9,7 @@
 
 use std::time::Duration;
 
-use growler_checker::internal::orders_only_sessions;
+use growler_checker::invariants::transfers::serial::orders_only_sessions;
 
 use super::accounts::{Accounts, Bank, bank_of, key};
 use super::openings::Openings;

@@ -5,9 +5,9 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use growler_checker::dynamodb::deadline;
+use growler_checker::dynamodb::indexes::backfill::REJECTED;
 use growler_checker::dynamodb::item::index_key;
 use growler_checker::history::{Consistency, INDEX_READ, INDEX_STATUS};
-use growler_checker::internal::features::REJECTED;
 
 use super::{ADDED, GLOBAL, LOCAL, MIX};
 use crate::builtin::items::Mix;

@@ -1,8 +1,8 @@
 //! Compares consumed capacity and item collection metrics with DynamoDB's. Both are estimates, so a difference is a note
 //! and not a violation.
 
+use growler_checker::collections::collect_tree::CollectTree;
 use growler_checker::dynamodb::item::Layout;
-use growler_checker::internal::CollectTree;
 use serde::{Deserialize, Serialize};
 
 use super::{GET, Items, PUT, write};

@@ -3,7 +3,7 @@
 //! Servers often have separate code for these, with its own locking. Only the races of `upsert` use them.
 
 use growler_checker::history::{CONDITION_FAILED, Key};
-use growler_checker::internal::features::TRIES;
+use growler_checker::verdict::features::TRIES;
 use serde::Serialize;
 use serde_json::{Map, Value, json};
 

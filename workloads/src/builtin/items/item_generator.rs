@@ -14,11 +14,10 @@
 use std::collections::BTreeSet;
 use std::ops::Range;
 
+use growler_checker::collections::collect_tree::CollectTree;
 use growler_checker::dynamodb::item::Layout;
-use growler_checker::internal::CollectTree;
 
-use super::COLD;
-use super::{BATCH, GET, Mix, NEVER_WRITTEN, Offered, PUT, QUERY, SCAN, TXN, read, write};
+use super::{BATCH, COLD, GET, Mix, NEVER_WRITTEN, Offered, PUT, QUERY, SCAN, TXN, read, write};
 use crate::generator::prelude::*;
 use crate::generator::{Epochs, together};
 

@@ -1,7 +1,7 @@
 //! Finds out before the load which requests the server accepts.
 
 use growler_checker::history::Key;
-use growler_checker::internal::features::TRIES;
+use growler_checker::verdict::features::TRIES;
 use serde_json::{Value, json};
 
 use super::{

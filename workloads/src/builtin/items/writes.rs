@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use growler_checker::collections::collect_tree::CollectTree;
 use growler_checker::dynamodb::item::{INDEX_KEY, Layout};
-use growler_checker::internal::CollectTree;
 use serde::Serialize;
 use serde_json::Value;
 

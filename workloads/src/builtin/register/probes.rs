@@ -16,7 +16,7 @@ use std::collections::BTreeMap;
 
 use growler_checker::finding::{Note, NoteKind};
 use growler_checker::history::{EventType, Key};
-use growler_checker::internal::features::{FeatureStatus, TRIES};
+use growler_checker::verdict::features::{FeatureStatus, TRIES};
 use serde_json::{Value, json};
 
 use super::{Pattern, Registers, recorded};

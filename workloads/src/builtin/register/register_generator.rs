@@ -14,7 +14,7 @@
 
 use std::collections::BTreeMap;
 
-use growler_checker::internal::CollectTree;
+use growler_checker::collections::collect_tree::CollectTree;
 use rand::Rng;
 
 use crate::generator::prelude::*;

@@ -11,8 +11,8 @@ use std::time::Duration;
 use std::vec::IntoIter;
 
 use futures_util::future::join_all;
-use growler_checker::internal::IndexSort;
-use growler_checker::internal::api::IteratorType;
+use growler_checker::api::IteratorType;
+use growler_checker::collections::index_sort::IndexSort;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;

@@ -1,6 +1,6 @@
 //! One effect on a group of equivalent calls, and which of them have had it.
 
-use growler_workloads::internal::{Effect, Rule, Survey, Target};
+use growler_workloads::deviation::{Effect, Rule, Survey, Target};
 
 use super::super::gate::{DeviationCase, Standing};
 use super::super::run::Run;

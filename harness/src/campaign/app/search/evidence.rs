@@ -8,8 +8,8 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
-use growler_results::internal::{FindingStatus, Tally};
-use growler_workloads::internal::{Applied, Rule, load};
+use growler_results::app::{FindingStatus, Tally};
+use growler_workloads::deviation::{Applied, Rule, load};
 
 use super::super::batch::{RETRIES_TOLERATED, Retries, causes_retry};
 use super::super::finding::Finding;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use growler_workloads::internal::{Effect, Rule};
+use growler_workloads::deviation::{Effect, Rule};
 
 use super::super::finding::Finding;
 use super::super::gate::{DeviationCase, Gate, Standing, is_variant};

@@ -6,8 +6,8 @@
 
 use std::collections::BTreeSet;
 
-use growler_results::internal::{FindingStatus, Tally};
-use growler_workloads::internal::{Effect, Rule, load};
+use growler_results::app::{FindingStatus, Tally};
+use growler_workloads::deviation::{Effect, Rule, load};
 
 use super::super::batch::{RETRIES_TOLERATED, causes_retry};
 use super::super::finding::Finding;

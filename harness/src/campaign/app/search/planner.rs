@@ -3,7 +3,7 @@
 //! Each test values a plan by what it can learn from it. The planner adds or removes one rule at a time, while that raises
 //! the sum.
 
-use growler_workloads::internal::Rule;
+use growler_workloads::deviation::Rule;
 
 use super::super::batch::Retries;
 use super::evidence::{Evidence, Lead, Question};

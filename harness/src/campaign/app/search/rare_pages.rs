@@ -5,8 +5,8 @@
 
 use std::collections::BTreeSet;
 
-use growler_results::internal::{FindingStatus, Tally};
-use growler_workloads::internal::Rule;
+use growler_results::app::{FindingStatus, Tally};
+use growler_workloads::deviation::Rule;
 
 use super::super::finding::Finding;
 use super::super::gate::DeviationCase;

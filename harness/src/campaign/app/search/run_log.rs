@@ -6,8 +6,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
-use growler_results::internal::Tally;
-use growler_workloads::internal::Rule;
+use growler_results::app::Tally;
+use growler_workloads::deviation::Rule;
 
 use super::super::gate::{DeviationCase, is_variant};
 use super::super::roster::Roster;

@@ -3,9 +3,9 @@
 use std::ops::Range;
 use std::time::Duration;
 
-use growler_results::internal::AppFile;
+use growler_results::app::AppFile;
 use growler_results::verdict::Verdict;
-use growler_workloads::internal::Effect;
+use growler_workloads::deviation::Effect;
 use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
 

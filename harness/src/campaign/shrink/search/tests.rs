@@ -140,7 +140,7 @@ fn the_interval_is_wilsons() {
 
 /// Twenty scenarios of four seconds.
 fn with_scenarios() -> Candidate {
-    let scenario = |n: u64| growler_nemesis::internal::Scenario {
+    let scenario = |n: u64| growler_nemesis::scenario::step::Scenario {
         name: n.to_string(),
         actual: Some([4 * n * SECOND, (4 * n + 3) * SECOND]),
         ..Default::default()

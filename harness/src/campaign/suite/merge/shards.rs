@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, bail};
-use growler_results::internal::ResultDirectory;
+use growler_results::files::directory::ResultDirectory;
 use growler_results::suite::{Shard, SuiteFile, SuiteFolder};
 use growler_results::verdict::Verdict;
 

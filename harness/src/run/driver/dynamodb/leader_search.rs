@@ -7,8 +7,9 @@ use std::collections::BTreeMap;
 
 use growler_clock::Moment;
 use growler_workloads::dynamodb::{Client, ClientFactory};
-use growler_workloads::internal::{PrepareError, create_canary_at};
 use growler_workloads::probe::Canary;
+use growler_workloads::probe::single_node::create_canary_at;
+use growler_workloads::set_up::error::PrepareError;
 use growler_workloads::workload::{BACK_OFF, SetUpError};
 
 use crate::run::driver::PROBE_KEY;

@@ -12,12 +12,12 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use growler_checker::internal::ErrorClass;
+use growler_checker::dynamodb::error_class::ErrorClass;
 use growler_clock::Moment;
 use growler_workloads::SharedTable;
 use growler_workloads::dynamodb::{Caps, Client};
-use growler_workloads::internal::PrepareError;
 use growler_workloads::probe::Canary;
+use growler_workloads::set_up::error::PrepareError;
 use growler_workloads::tables::{Tables, Tracker};
 use growler_workloads::workload::{SetUpError, Workload};
 use parking_lot::Mutex;

@@ -8,14 +8,15 @@ use std::sync::atomic::Ordering;
 use std::time::Instant;
 
 use async_trait::async_trait;
+use growler_checker::dynamodb::error_class::ErrorClass;
 use growler_checker::finding::Note;
-use growler_checker::internal::ErrorClass;
 use growler_checker::verdict::Check;
 use growler_nemesis::cluster::Cluster;
-use growler_results::internal::nodes::{RequestError, Round};
+use growler_results::verdict::errors::RequestError;
+use growler_results::verdict::node_events::Round;
 use growler_workloads::dynamodb::outcome::CAP_REACHED;
 use growler_workloads::dynamodb::{Answer, CapReached, Outcome, exchange};
-use growler_workloads::internal::PrepareError;
+use growler_workloads::set_up::error::PrepareError;
 use growler_workloads::workload::{
     Completion, Executor, Generator, Invocation, Journal, Sender, Service, SetUpError,
 };
@@ -25,9 +26,8 @@ use super::tear_down::TEAR_DOWN;
 use super::tenancy::Tenancy;
 use super::{DynamoDb, prepared};
 use crate::run::Run;
-use crate::run::driver::adaptation;
 use crate::run::driver::carried_registers::{self, Carrying, is_carried};
-use crate::run::driver::{Criteria, Driver, Prepared, SetUpFailure};
+use crate::run::driver::{Criteria, Driver, Prepared, SetUpFailure, adaptation};
 use crate::run::health::Access;
 use crate::run::load::readers;
 use crate::target::{Connector, Route, System};

@@ -6,13 +6,13 @@
 //! vacuous if one stays busy for 10 s. In `log`, each log is polled from 0 through up to three nodes, until `--recovery` has
 //! passed without a new record if any are missing. In `unique-ids`, up to three nodes are asked for 50 IDs each.
 
+use growler_checker::history::payload::CustomCall;
 use growler_checker::history::{Event, EventType, Key};
-use growler_checker::internal::CustomCall;
 use growler_checker::verdict::Check;
+use growler_workloads::external::optional::generator_for_client;
 use growler_workloads::external::protocol::{Call, Reply};
 use growler_workloads::external::{ExternalWorkload, error_name, unsuccessful};
 use growler_workloads::generator::{FinalReads, KeyPool, invocation};
-use growler_workloads::internal::generator_for_client;
 use growler_workloads::workload::{Completion, Context, Generator, Invocation, Next, Service, Shape};
 use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};

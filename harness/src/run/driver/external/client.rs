@@ -12,8 +12,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use growler_checker::internal::ClientFailure;
-use growler_results::internal::masked_output;
+use growler_checker::dynamodb::error_class::ClientFailure;
+use growler_results::text::redaction::known::masked_output;
 use growler_workloads::external::protocol::{self, Call, NotReady, Reply};
 use growler_workloads::workload::Description;
 use parking_lot::Mutex;

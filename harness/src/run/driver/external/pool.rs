@@ -11,8 +11,8 @@ use std::sync::{Arc, Weak};
 
 use async_trait::async_trait;
 use futures_util::future::select_all;
+use growler_checker::dynamodb::error_class::ClientFailure;
 use growler_checker::history::EventType;
-use growler_checker::internal::ClientFailure;
 use growler_clock::timeout;
 use growler_workloads::external::unsuccessful;
 use growler_workloads::workload::{Completion, Executor, Invocation, Service};

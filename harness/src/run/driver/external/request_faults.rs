@@ -18,8 +18,8 @@ use std::sync::Arc;
 use anyhow::Context;
 use growler_nemesis::stage::Capability;
 use growler_workloads::dynamodb::Endpoint;
+use growler_workloads::dynamodb::fault_proxy::{FaultProxy, Upstream};
 use growler_workloads::dynamodb::mishaps::Mishaps;
-use growler_workloads::internal::{FaultProxy, Upstream};
 use reqwest::Url;
 
 use crate::spec::{TestSpec, needs};

@@ -7,8 +7,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::Path;
 
-use growler_checker::internal::CollectTree;
-use growler_nemesis::internal::ProcStat;
+use growler_checker::collections::collect_tree::CollectTree;
+use growler_nemesis::platform::proc_stat::ProcStat;
 
 pub(super) struct Processes {
     /// This process's ID in the PID namespace of that procfs mount.

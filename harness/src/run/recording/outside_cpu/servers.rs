@@ -15,7 +15,7 @@ use std::net::IpAddr;
 use std::path::Path;
 use std::time::Duration;
 
-use growler_checker::internal::CollectTree;
+use growler_checker::collections::collect_tree::CollectTree;
 
 use super::containers;
 use super::processes::Processes;

@@ -3,8 +3,8 @@
 //! An *agent* is a growler process on a node's host, which injects the node's faults.
 
 use async_trait::async_trait;
+use growler_nemesis::agent::protocol::Effect;
 use growler_nemesis::cluster::{ClockSetting, Clocks, ClusterError};
-use growler_nemesis::internal::Effect;
 
 use super::Agents;
 

@@ -13,9 +13,10 @@ use std::time::{Duration, Instant};
 use futures_util::FutureExt;
 use futures_util::future::join_all;
 use growler_clock::{Moment, timeout};
+use growler_nemesis::agent::exit_log::RemoteExit;
+use growler_nemesis::agent::protocol::Effect;
 use growler_nemesis::cluster::{ClusterError, ProcessState, Shutdown};
-use growler_nemesis::internal::{Effect, RemoteExit};
-use growler_results::internal::masked_output;
+use growler_results::text::redaction::known::masked_output;
 use tokio::task::JoinHandle;
 use tokio::time::sleep;
 

@@ -10,7 +10,7 @@ use futures_util::future::join_all;
 use growler_clock::{Moment, timeout};
 use tokio::time::sleep;
 
-use growler_results::internal::nodes::Action;
+use growler_results::verdict::node_events::Action;
 
 use super::{CommandRunner, LOOK_EVERY, log_length, not_journaled, probe_log, render};
 use crate::spec::{Condition, HealCheck, Variables};

@@ -15,7 +15,7 @@ use std::time::Instant;
 
 use async_trait::async_trait;
 use growler_nemesis::cluster::{NodeName, ProcessState};
-use growler_results::internal::masked_output;
+use growler_results::text::redaction::known::masked_output;
 
 use super::{CommandRunner, InFlight, Origin, Outage};
 use crate::spec::Variables;

@@ -11,7 +11,7 @@
 use futures_util::future::join_all;
 use growler_clock::Moment;
 use growler_nemesis::cluster::ProcessState;
-use growler_results::internal::masked_output;
+use growler_results::text::redaction::known::masked_output;
 
 use super::{CommandRunner, FIRST_OBSERVATIONS, InFlight, LOOK_EVERY, NodeRecord, Origin, render};
 use crate::spec::Variables;

@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 
 use growler_checker::finding::{Note, NoteKind};
 use growler_nemesis::Plan;
-use growler_nemesis::internal::{LinkDoubts, NodePair};
+use growler_nemesis::fault::network::cut_links::{LinkDoubts, NodePair};
 
 use crate::target::cluster::OwnCluster;
 

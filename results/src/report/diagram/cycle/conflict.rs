@@ -4,8 +4,8 @@
 //! in its box. To mark it is to show it with a remark on what is wrong.
 
 use growler_checker::anomaly::dynamodb::{PARTIAL_TRANSACTION, TOKEN_APPLIED_TWICE};
-use growler_checker::internal::Op;
-use growler_checker::internal::facts::isolation::{IsolationFacts, Loss, Read, Sighting, Update, Write};
+use growler_checker::finding::Op;
+use growler_checker::finding::facts::isolation::{IsolationFacts, Loss, Read, Sighting, Update, Write};
 use serde_json::Value;
 
 use super::transaction::{MicroOp, Transaction, key_name, text};

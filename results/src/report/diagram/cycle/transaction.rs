@@ -1,7 +1,7 @@
 //! A transaction's steps, which of them matter to a finding, and the text of its box.
 
+use growler_checker::collections::index_sort::IndexSort;
 use growler_checker::history::{Event, Operation, Outcome, is_transaction};
-use growler_checker::internal::IndexSort;
 use serde_json::Value;
 
 use super::layout::{Card, Line, Span};

@@ -1,9 +1,10 @@
 //! The history of a set's element that a read wrongly lacks or has: its writes, the last correct read, the first wrong one, and
 //! the faults in between.
 
+use growler_checker::collections::index_sort::IndexSort;
+use growler_checker::evaluation::details::may_affect;
+use growler_checker::finding::details::{Element, Mismatch};
 use growler_checker::history::{Operation, Outcome};
-use growler_checker::internal::IndexSort;
-use growler_checker::internal::details::{Element, Mismatch, may_affect};
 use serde::Serialize;
 
 use crate::analysis::element_reads::ElementReads;

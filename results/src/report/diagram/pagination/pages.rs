@@ -2,9 +2,10 @@
 
 use std::collections::BTreeMap;
 
+use growler_checker::collections::collect_tree::CollectTree;
+use growler_checker::collections::index_sort::IndexSort;
 use growler_checker::dynamodb::item::INDEX_KEY;
 use growler_checker::history::{Operation, Outcome};
-use growler_checker::internal::{CollectTree, IndexSort};
 use serde_json::Value;
 
 use crate::report::diagram::table::{list, text};

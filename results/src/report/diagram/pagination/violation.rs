@@ -1,11 +1,10 @@
 //! Describes a finding about a paginated Query or Scan, and selects the parts of its pages that the diagram highlights.
 
-use growler_checker::finding::Facts;
+use growler_checker::finding::facts::diagnosis::DiagnosisFacts;
+use growler_checker::finding::facts::dynamodb::page::PageRule;
+use growler_checker::finding::facts::dynamodb::{CallFacts, CallRule};
+use growler_checker::finding::{Facts, Op};
 use growler_checker::history::{Operation, Outcome, TRANSACTION};
-use growler_checker::internal::Op;
-use growler_checker::internal::facts::diagnosis::DiagnosisFacts;
-use growler_checker::internal::facts::dynamodb::page::PageRule;
-use growler_checker::internal::facts::dynamodb::{CallFacts, CallRule};
 use serde::Serialize;
 use serde_json::Value;
 

@@ -2,10 +2,11 @@
 //! transfers since then.
 
 use growler_checker::anomaly::{ABORTED_READ, DOUBLE_APPLY, LOST_WRITE};
-use growler_checker::finding::Facts;
+use growler_checker::evaluation::details::Series;
+use growler_checker::finding::details::{Account, Bounds, Leg, Range, Totals};
+use growler_checker::finding::facts::bank::{Amount, BankFacts};
+use growler_checker::finding::{Facts, details};
 use growler_checker::history::{Operation, Outcome};
-use growler_checker::internal::details::{self, Account, Bounds, Leg, Range, Series, Totals};
-use growler_checker::internal::facts::bank::{Amount, BankFacts};
 use serde::Serialize;
 
 use super::chart::{Chart, Term, chart, gap_words, terms};

@@ -9,9 +9,10 @@
 
 use std::collections::BTreeMap;
 
+use growler_checker::collections::collect_tree::CollectTree;
+use growler_checker::evaluation::details::{Observation, Series, precedes};
+use growler_checker::finding::details::{Bounds, Range};
 use growler_checker::history::Operation;
-use growler_checker::internal::CollectTree;
-use growler_checker::internal::details::{Bounds, Observation, Range, Series, precedes};
 use serde::Serialize;
 
 use crate::files::contents::Contents;

@@ -1,7 +1,8 @@
 //! The diagram of a counter anomaly: a response outside the allowed range, or two increments that started from one value.
 
+use growler_checker::evaluation::details::{Observation, Series};
+use growler_checker::finding::details::Bounds;
 use growler_checker::history::Operation;
-use growler_checker::internal::details::{Bounds, Observation, Series};
 use serde::Serialize;
 
 use super::chart::{Chart, Term, chart, terms, verb};

@@ -5,9 +5,11 @@ use std::time::Duration;
 use growler_checker::anomaly::admits;
 
 use self::Failure::{Exits, Hangs, LostTable, Rejects, Throttles};
-use crate::internal::nodes::Controller::{Agent, Local, Stack};
-use crate::internal::nodes::*;
 use crate::verdict::busy_time::BusyPeriod;
+use crate::verdict::errors::*;
+use crate::verdict::node_events::Controller::{Agent, Local, Stack};
+use crate::verdict::node_events::*;
+use crate::verdict::nodes::*;
 use crate::verdict::{OpCounts, Results, RunEnd, VerdictInput};
 
 const NODES: [&str; 3] = ["n1", "n2", "n3"];

@@ -5,7 +5,7 @@ use std::hash::Hash;
 use std::time::{Duration, Instant};
 
 use async_trait::async_trait;
-use growler_workloads::internal::responses;
+use growler_workloads::deviation::responses;
 use parking_lot::Mutex;
 use serde_json::{Value, json};
 

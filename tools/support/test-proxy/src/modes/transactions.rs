@@ -4,7 +4,7 @@ use std::collections::HashSet;
 use std::time::Duration;
 
 use async_trait::async_trait;
-use growler_workloads::internal::responses;
+use growler_workloads::deviation::responses;
 use parking_lot::Mutex;
 
 use crate::chain::{Mode, Next, Reply, cancel_if, error};

@@ -3,10 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use growler_checker::internal::CollectTree;
-use growler_checker::internal::api::{
-    Attempt, Call, Ending, Exchange, Item, Ledger, Request, Role, Schema, Table,
-};
+use growler_checker::api::{Attempt, Call, Ending, Exchange, Item, Ledger, Request, Role, Schema, Table};
+use growler_checker::collections::collect_tree::CollectTree;
 
 use super::listeners::{Listener, Listeners};
 use super::patience::{Patience, pause};

@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use growler_checker::internal::api::{Ledger, Text};
+use growler_checker::api::{Ledger, Text};
 
 use super::queue::Task;
 

@@ -5,7 +5,8 @@
 
 use std::time::Duration;
 
-use growler_checker::internal::api::{self, Attempt, Call, Purpose, Request};
+use growler_checker::api;
+use growler_checker::api::{Attempt, Call, Purpose, Request};
 
 use crate::workload::Deadline;
 

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use growler_checker::internal::api::{Schema, Text};
+use growler_checker::api::{Schema, Text};
 
 use super::slot::Slot;
 

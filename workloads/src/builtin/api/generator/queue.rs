@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
-use growler_checker::internal::api::{Database, Purpose, Request};
+use growler_checker::api::{Database, Purpose, Request};
 
 use super::pool::{Demand, Pool};
 use super::slot::Slot;

@@ -11,10 +11,8 @@ use std::borrow::Cow;
 use std::collections::{BTreeSet, VecDeque};
 use std::time::Duration;
 
-use growler_checker::internal::IndexSort;
-use growler_checker::internal::api::{
-    Ending, Failure, Kind, Ledger, Purpose, RANDOM, Standing, Text, group_cases,
-};
+use growler_checker::api::{Ending, Failure, Kind, Ledger, Purpose, RANDOM, Standing, Text, group_cases};
+use growler_checker::collections::index_sort::IndexSort;
 use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
 
@@ -327,7 +325,7 @@ impl Schedule {
 mod tests {
     use std::sync::Arc;
 
-    use growler_checker::internal::api::{Attempt, Call, Exchange, FailureRecord, Outcome, Role, Search};
+    use growler_checker::api::{Attempt, Call, Exchange, FailureRecord, Outcome, Role, Search};
     use serde_json::json;
 
     use super::*;

@@ -8,7 +8,7 @@ use std::collections::{BTreeSet, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use growler_checker::internal::api::{
+use growler_checker::api::{
     AttributeValue, Call, Change, Exchange, Item, Poll, Request, Role, Schema, Search, Text, Type, Write,
 };
 
@@ -242,7 +242,7 @@ impl Slot {
 
 #[cfg(test)]
 mod tests {
-    use growler_checker::internal::api::{IteratorType, Outcome};
+    use growler_checker::api::{IteratorType, Outcome};
     use serde_json::json;
 
     use super::*;

@@ -8,7 +8,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use growler_checker::internal::api::{
+use growler_checker::api::{
     Attempt, CONFIRMATIONS, Call, Database, Deadline, Exchange, Outcome, Request, Role, Search, Verdict,
 };
 

@@ -4,7 +4,7 @@
 //! They must repeat the last record, since iterators that start late would fail whichever case comes next. If they do
 //! not, or its shard has closed, the table is replaced.
 
-use growler_checker::internal::api::{Exchange, IteratorType, Outcome, Poll, Text};
+use growler_checker::api::{Exchange, IteratorType, Outcome, Poll, Text};
 
 /// The polls within which the last record must come again. Empty pages may precede it.
 const POLLS_MAX: u32 = 7;

@@ -2,8 +2,8 @@
 //!
 //! The legacy parameters hold only top-level attributes and literals. PartiQL has no `if_not_exists` and adds no numbers.
 
-use growler_checker::internal::api::AttributeValue::{B, L, M, N, S};
-use growler_checker::internal::api::{
+use growler_checker::api::AttributeValue::{B, L, M, N, S};
+use growler_checker::api::{
     Action, AttributeValue, Binary, Comparator, Condition, Item, Operand, Path, Schema, Segment, Syntax, Type,
 };
 

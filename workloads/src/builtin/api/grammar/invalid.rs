@@ -1,7 +1,7 @@
 //! Makes a request, or one of its members, invalid. The model decides whether that worked, so a change may also be harmless.
 
-use growler_checker::internal::api::AttributeValue::{B, Bool, L, N, S};
-use growler_checker::internal::api::{
+use growler_checker::api::AttributeValue::{B, Bool, L, N, S};
+use growler_checker::api::{
     Action, AttributeValue, Binary, Call, Change, Comparator, Condition, Flaw, Item, Operand, Path, Request,
     ReturnValues, Schema, Search, Select, Syntax, Text, Type, Write,
 };

@@ -1,6 +1,6 @@
 //! Draws reads by key, Queries, Scans and polls of a stream.
 
-use growler_checker::internal::api::{
+use growler_checker::api::{
     AttributeValue, Call, Comparator, Condition, Get, Index, Item, IteratorType, KeySchema, Operand, Path,
     Poll, Projection, Schema, Search, Select, Syntax, Type,
 };

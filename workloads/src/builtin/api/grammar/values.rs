@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use growler_checker::internal::CollectTree;
-use growler_checker::internal::api::AttributeValue::{B, Bool, L, M, N, Null, S};
-use growler_checker::internal::api::{Attribute, AttributeValue, Binary, Item, Schema, Text, Type};
+use growler_checker::api::AttributeValue::{B, Bool, L, M, N, Null, S};
+use growler_checker::api::{Attribute, AttributeValue, Binary, Item, Schema, Text, Type};
+use growler_checker::collections::collect_tree::CollectTree;
 
 use super::{Pool, Round, Toggle};
 

@@ -1,6 +1,6 @@
 //! Draws single writes, batches and transactions.
 
-use growler_checker::internal::api::{
+use growler_checker::api::{
     AttributeValue, Call, Change, Condition, Item, Path, ReturnValues, Schema, Syntax, Write,
 };
 

@@ -1,9 +1,9 @@
 //! Global indexes whose partition and sort keys have several attributes.
 
-use growler_checker::internal::CollectTree;
-use growler_checker::internal::api::{
+use growler_checker::api::{
     Action, Attribute, Call, Change, Comparator, Condition, Index, Item, Request, Schema, Search, Type,
 };
+use growler_checker::collections::collect_tree::CollectTree;
 
 use super::Sweep;
 use super::keys::sort_conditions;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use growler_checker::internal::api::{
+use growler_checker::api::{
     AttributeValue, Call, Change, Comparator, Condition, Item, Operand, Request, Search, Style, Syntax, Type,
     Write,
 };

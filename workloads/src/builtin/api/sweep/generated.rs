@@ -2,7 +2,7 @@
 //!
 //! `generated.txt` has their numbers. The test `coverage::each_pair_of_features_is_in_the_sweep` adds to it with `PIN_CASES=1`.
 
-use growler_checker::internal::api::GENERATED;
+use growler_checker::api::GENERATED;
 
 use super::Sweep;
 use crate::builtin::api::random;

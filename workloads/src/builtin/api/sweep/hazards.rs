@@ -1,6 +1,6 @@
 //! Valid requests that are known to crash a server. They run last, because a dead server hides its other defects.
 
-use growler_checker::internal::api::{Action, Call, Condition};
+use growler_checker::api::{Action, Call, Condition};
 
 use super::notation::{Address, at, path, string, touch};
 use super::samples::document;

@@ -1,8 +1,6 @@
 //! Indexes follow each kind of write: an item enters, moves, changes and leaves.
 
-use growler_checker::internal::api::{
-    Action, Call, Change, Condition, Index, Item, Request, Schema, Search, Type,
-};
+use growler_checker::api::{Action, Call, Change, Condition, Index, Item, Request, Schema, Search, Type};
 use itertools::iproduct;
 
 use super::notation::{

@@ -1,6 +1,6 @@
 //! Invalid requests are rejected, and change nothing: neither their item, nor the other members of a batch or transaction.
 
-use growler_checker::internal::api::{
+use growler_checker::api::{
     Action, AttributeValue, Call, Change, Comparator, Condition, Flaw, Get, Operand, Request, ReturnValues,
     Search, Select, Type, Write,
 };

@@ -1,6 +1,6 @@
 //! Keys: distinct ones never collide, spellings of one name the same item, and ranges follow their order.
 
-use growler_checker::internal::api::{
+use growler_checker::api::{
     AttributeValue, Call, Comparator, Condition, Operand, Request, Search, Syntax, Type,
 };
 use itertools::iproduct;

@@ -1,6 +1,6 @@
 //! Requests on either side of DynamoDB's limits. Only the few cases `limits/large` have large items, which cost much.
 
-use growler_checker::internal::api::{
+use growler_checker::api::{
     Action, AttributeValue, Call, Change, Condition, Operand, Request, Search, Select,
 };
 use itertools::iproduct;

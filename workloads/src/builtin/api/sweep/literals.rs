@@ -1,6 +1,6 @@
 //! Values and names in the text of PartiQL statements: each type and size, and strings that look like syntax.
 
-use growler_checker::internal::api::{
+use growler_checker::api::{
     Action, AttributeValue, Call, Change, Condition, Get, Operand, Path, Request, Style, Syntax, Type,
 };
 

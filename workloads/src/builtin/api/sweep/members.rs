@@ -1,6 +1,6 @@
 //! Batches and transactions: pairs of members, their order and atomicity, and items that pass from one call to another.
 
-use growler_checker::internal::api::{Action, Call, Change, Condition, Get, Operand, Request, Write};
+use growler_checker::api::{Action, Call, Change, Condition, Get, Operand, Request, Write};
 use itertools::iproduct;
 
 use super::notation::{

@@ -1,10 +1,10 @@
 //! Short constructors for values, expressions and requests.
 
-use growler_checker::internal::CollectTree;
-use growler_checker::internal::api::{
+use growler_checker::api::{
     Action, AttributeValue, Binary, Call, Change, Comparator, Condition, Get, Index, Item, Operand, Path,
     Request, Schema, Search, Segment, Text, Type, Write,
 };
+use growler_checker::collections::collect_tree::CollectTree;
 
 use crate::builtin::api::tables::{self, COMPOSITE, PLAIN};
 

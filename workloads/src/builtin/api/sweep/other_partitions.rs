@@ -2,8 +2,8 @@
 //!
 //! A server may apply a PartiQL WHERE to the whole table, or lose the key condition in a formula.
 
-use growler_checker::internal::CollectTree;
-use growler_checker::internal::api::{AttributeValue, Call, Change, Condition, Item, Request, Syntax, Type};
+use growler_checker::api::{AttributeValue, Call, Change, Condition, Item, Request, Syntax, Type};
+use growler_checker::collections::collect_tree::CollectTree;
 use itertools::iproduct;
 
 use super::conditions::{formulas, string_tests, truth_table};

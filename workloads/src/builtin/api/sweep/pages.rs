@@ -1,6 +1,6 @@
 //! Queries and Scans of tables and indexes, with each option and each pair of options.
 
-use growler_checker::internal::api::{Call, Change, Comparator, Index, Request, Schema, Search, Select};
+use growler_checker::api::{Call, Change, Comparator, Index, Request, Schema, Search, Select};
 use itertools::{Itertools, iproduct};
 
 use super::indexes::indexed_attributes;

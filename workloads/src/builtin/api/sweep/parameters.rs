@@ -1,6 +1,6 @@
 //! Parameters that the other areas leave out, valid and malformed, and conditions on what only this area has.
 
-use growler_checker::internal::api::{
+use growler_checker::api::{
     AttributeValue, Call, Change, Comparator, Condition, Get, Mistake, Operand, Request, Search, Style,
     Syntax, Write,
 };

@@ -1,7 +1,7 @@
 //! The values that the products range over. Their names are parts of the cases' identities.
 
-use growler_checker::internal::api::AttributeValue::{Bool, Null};
-use growler_checker::internal::api::{AttributeValue, Comparator, Item, ReturnValues, Type};
+use growler_checker::api::AttributeValue::{Bool, Null};
+use growler_checker::api::{AttributeValue, Comparator, Item, ReturnValues, Type};
 
 use super::notation::{binary, item, list, map, number, scalar, set_of, string};
 

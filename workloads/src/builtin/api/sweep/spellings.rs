@@ -1,6 +1,6 @@
 //! Each form of a condition, update and read, as each kind of client spells it.
 
-use growler_checker::internal::api::{
+use growler_checker::api::{
     Action, Call, Change, Comparator, Condition, Get, Operand, Request, ReturnValues, Search, Style, Syntax,
     Type, Write,
 };

@@ -1,6 +1,6 @@
 //! Streams: the record of each kind of write in each view, and where each type of iterator starts.
 
-use growler_checker::internal::api::{
+use growler_checker::api::{
     Action, Call, Change, Condition, IteratorType, Poll, Request, Schema, StreamProbe, StreamQuestion, Type,
 };
 use itertools::iproduct;

@@ -2,9 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use growler_checker::internal::api::{
-    Action, Call, Change, Condition, Operand, Path, Request, Search, Syntax, Write,
-};
+use growler_checker::api::{Action, Call, Change, Condition, Operand, Path, Request, Search, Syntax, Write};
 
 pub(super) const ALL: &[Syntax] = &[Syntax::Expression, Syntax::Legacy, Syntax::Partiql];
 pub(super) const EXPRESSION: &[Syntax] = &[Syntax::Expression];

@@ -4,7 +4,7 @@ mod coverage;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use growler_checker::internal::api::Schema;
+use growler_checker::api::Schema;
 use serde_json::json;
 
 use super::{ApiCase, cases, hazards, sampled};

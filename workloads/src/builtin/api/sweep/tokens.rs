@@ -1,6 +1,6 @@
 //! Transactions that are sent again with the same idempotency token, as an SDK does when it retries.
 
-use growler_checker::internal::api::{Action, Call, Change, Request, Write};
+use growler_checker::api::{Action, Call, Change, Request, Write};
 
 use super::Sweep;
 use super::notation::{Address, equals, number, overwrite, path};

@@ -1,6 +1,6 @@
 //! Updates: each action with each type, at each kind of path and in each kind of call, and actions that interact.
 
-use growler_checker::internal::api::{Action, AttributeValue, Call, Change, Operand, Request, Type, Write};
+use growler_checker::api::{Action, AttributeValue, Call, Change, Operand, Request, Type, Write};
 use itertools::iproduct;
 
 use super::notation::{

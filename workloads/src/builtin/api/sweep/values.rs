@@ -1,6 +1,6 @@
 //! Values and names survive each way of writing and reading them, and projections return just what they name.
 
-use growler_checker::internal::api::{
+use growler_checker::api::{
     Action, AttributeValue, Call, Change, Condition, Get, Operand, Path, Search, Segment, Type,
 };
 

@@ -4,8 +4,8 @@ use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use growler_results::internal::{AppFailure, Coverage, FindingStatus, SetAsideTest};
-use growler_workloads::internal::{Applied, CallRecord, Effect, Kind, Matcher, Outline, Rule, Survey};
+use growler_results::app::{AppFailure, Coverage, FindingStatus, SetAsideTest};
+use growler_workloads::deviation::{Applied, CallRecord, Effect, Kind, Matcher, Outline, Rule, Survey};
 use rand::rngs::ChaCha8Rng;
 use rand::seq::SliceRandom;
 use rand::{RngExt, SeedableRng};

@@ -10,7 +10,7 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use growler_clock::timeout;
 use growler_nemesis::cluster::{NodeName, ProcessState};
-use growler_results::internal::masked_output;
+use growler_results::text::redaction::known::masked_output;
 use tokio::net::TcpStream;
 use tokio::time::sleep;
 

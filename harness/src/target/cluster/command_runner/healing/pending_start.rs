@@ -14,7 +14,7 @@ use std::fs::{self, File};
 use std::path::PathBuf;
 
 use growler_nemesis::cluster::ProcessState;
-use growler_nemesis::internal::Mark;
+use growler_nemesis::platform::mark::Mark;
 
 use crate::target::cluster::command_runner::{CommandRunner, InFlight, render};
 use crate::target::cluster::transport::FailureKind;

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
 
-use growler_checker::internal::api::{Database, Feature, Features, Invalid, Request};
+use growler_checker::api::{Database, Feature, Features, Invalid, Request};
 use serde_json::Value;
 
 use super::super::cases;
