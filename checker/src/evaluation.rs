@@ -96,6 +96,12 @@ impl Evaluation {
         self.reports.iter().map(|(name, report)| (name.clone(), report.view())).collect_tree()
     }
 
+    /// Stores the report of a check that ran elsewhere, and labels its findings with its name.
+    pub fn add_report(&mut self, check: &str, mut report: Report) {
+        report.findings.iter_mut().for_each(|finding| check.clone_into(&mut finding.check));
+        self.reports.insert(check.to_owned(), report);
+    }
+
     /// The notes of the whole evaluation: things that users should know, but that are not violations.
     pub fn notes(&self) -> impl Iterator<Item = &Note> {
         let of_checks = self.reports.values().flat_map(|report| &report.notes);

@@ -10,7 +10,7 @@
 //!
 //! [`phases`] runs the phases under load, `set_up` does the set-up and the tear-down, and [`control`] ends a phase early.
 //! Whatever happens in a phase, the run reaches the tear-down: faults are healed, processes are stopped, and the history is kept.
-//! Events of the nodes go into the [`NodeLog`], and everything else into [`Notes`]. Both are merged into one [`record`]. Then
+//! Events of the nodes go into the [`NodeLog`], and failures into the run's reasons. All of it becomes one [`record`]. Then
 //! [`mod@end`] reads the history back from its file, so that the checks see exactly what was stored.
 //!
 //! A *watch* (`growler watch`) is a series of runs against a system that stays up. Each of them is called a *window*.
@@ -43,6 +43,7 @@ mod window;
 use std::sync::Arc;
 use std::time::Duration;
 
+use growler_checker::finding::Note;
 use growler_clock::Heartbeat;
 use growler_nemesis::Plan;
 use growler_nemesis::scenario::scheduler::ScenarioReport;
@@ -50,6 +51,7 @@ use growler_results::files::phase_kind::PhaseKind;
 use growler_results::history::Recorder;
 use growler_results::run::RunFolder;
 use growler_results::test_file::{Phase, TestFile};
+use growler_results::verdict::Reason;
 
 pub(crate) use driver::try_client;
 pub(crate) use dry_run::{
@@ -90,8 +92,11 @@ struct Run {
     exchanges: ExchangeRecorder,
     interrupt: Interrupt,
     progress: Progress,
+    /// The run's description, which also collects its notes.
     test: TestFile,
-    notes: Notes,
+    /// What went wrong besides findings.
+    reasons: Vec<Reason>,
+    course: Course,
     node_log: NodeLog,
     /// Supplies the workload's checks and required functions. `None` until the workload's set-up has been attempted.
     driver: Option<Arc<dyn Criteria>>,
@@ -101,23 +106,13 @@ struct Run {
     window: Option<(u64, Arc<Tenancy>)>,
 }
 
-/// What happened in a run besides the history and the node log.
+/// How the run's load and its faults went.
 #[derive(Debug, Default)]
-struct Notes {
-    /// What the workload needs and the system does not offer: exit code 254.
-    usage: Vec<String>,
-    /// What went wrong around the system under test: exit code 4.
-    environment: Vec<String>,
+struct Course {
     /// The faults that could not be healed, each with the command that heals it.
     unhealed: Vec<String>,
-    /// Remarks for the report, which do not affect the verdict.
-    warnings: Vec<String>,
-    /// Like `warnings`, for notes that have a kind of their own.
-    typed: Vec<growler_checker::finding::Note>,
     /// When all nodes were first down at once.
     first_full_restart_ns: Option<u64>,
-    /// Bugs in growler itself that the run ran into.
-    internal: Vec<String>,
     /// The name of the phase in which the user interrupted the run.
     interrupted: Option<String>,
     /// The violation that the online monitor of `--fail-fast` found.
@@ -215,9 +210,9 @@ impl Run {
         let recorder = Recorder::create(&folder.history(), move || clock.now_ns()).environment()?;
         let exchanges = ExchangeRecorder::create(folder.path(), clock);
         progress.say(&format!("run {}, seed {}", folder.path().display(), spec.seeds.root()));
-        let test = description::test_file(&spec, started);
-        let mut notes = Notes { warnings: spec.faults.warnings.clone(), ..Notes::default() };
-        notes.warnings.extend(folder.latest_elsewhere());
+        let mut test = description::test_file(&spec, started);
+        test.notes
+            .extend(spec.faults.warnings.iter().cloned().chain(folder.latest_elsewhere()).map(Note::remark));
         for unseen in spec.unseen_bugs(&[]) {
             progress.say(&unseen);
         }
@@ -232,7 +227,8 @@ impl Run {
             interrupt,
             progress,
             test,
-            notes,
+            reasons: Vec::new(),
+            course: Course::default(),
             driver: None,
             custom: None,
             window: None,
@@ -244,7 +240,7 @@ impl Run {
         self.write_test();
         match Heartbeat::start() {
             Ok(_heartbeat) => self.with_system().await,
-            Err(e) => self.notes.environment.push(format!("cannot start a thread: {e}")),
+            Err(e) => self.reasons.push(Reason::environment(format!("cannot start a thread: {e}"))),
         }
         self.close_files();
         let record = self.take_record();
@@ -269,7 +265,7 @@ impl Run {
     /// Writes `self.test` to `test.json`. A failure is noted as an environment error.
     fn write_test(&mut self) {
         if let Err(e) = self.folder.write_json(&self.folder.test_json(), &self.test) {
-            self.notes.environment.push(e.to_string());
+            self.reasons.push(Reason::environment(e.to_string()));
         }
     }
 
@@ -283,8 +279,8 @@ impl Run {
     fn end_phase(&mut self, phase: PhaseKind, start_ns: u64) {
         let name = phase.name();
         let end_ns = self.clock.now_ns();
-        if self.interrupt.requested() && self.notes.interrupted.is_none() {
-            self.notes.interrupted = Some(name.to_owned());
+        if self.interrupt.requested() && self.course.interrupted.is_none() {
+            self.course.interrupted = Some(name.to_owned());
         }
         self.test.timings.phases.push(Phase { name: name.to_owned(), start_ns, end_ns });
     }

@@ -65,7 +65,7 @@ pub(crate) use objectives::check_operations;
 pub(crate) use options::{PLAN_RANDOM, PLAN_SCENARIOS, TIME_DEFAULT, TestOptions};
 pub(crate) use plan_file::WRONG_UNIT_NS;
 pub(crate) use regions::is_region;
-pub(crate) use resolve::cases::{is_pattern, matching_cases};
+pub(crate) use resolve::cases::matching_cases;
 pub(crate) use resolve::check_anomalies;
 pub(crate) use resolve::planner::{LONGEST, missing_crash_points};
 pub(crate) use restores::Restores;

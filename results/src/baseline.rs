@@ -27,7 +27,7 @@ mod marking;
 mod record;
 mod revision;
 
-pub use case_set::expand_case_pattern;
+pub use case_set::{expand_case_pattern, is_pattern};
 pub use changes::{Change, Changes};
 pub use digest::Digest;
 pub(crate) use digest::{TEMPLATE, left_undecided, rerun_note};

@@ -4,6 +4,7 @@ pub mod baseline_file;
 pub(crate) mod contents;
 mod details;
 pub mod directory;
+pub mod end_file;
 pub mod exchanges;
 pub(crate) mod leaders;
 pub(crate) mod maintenance;

@@ -7,7 +7,7 @@
 //! # let out = directory.path();
 //! # let run = RunFolder::create(out, "register", jiff::Timestamp::UNIX_EPOCH)?;
 //! # run.write_json(&run.test_json(), &growler_results::TestFile::default())?;
-//! # run.write_json(&run.results_json(), &Results::new(&Default::default(), &|_, _| false))?;
+//! # run.write_json(&run.results_json(), &growler_results::judge::judge_findings(&Default::default(), None).results(None))?;
 //! // `out` is the directory that was given to `growler test --out`.
 //! let run = RunFolder::open(&out.join("latest"))?;
 //! let results: Results = run.read_json(&run.results_json())?.ok_or("the run has not finished")?;
@@ -35,6 +35,7 @@ mod compat;
 pub mod files;
 pub mod formats;
 pub mod history;
+pub mod judge;
 pub mod locate;
 mod narrative;
 pub mod plan;
@@ -56,7 +57,7 @@ pub use files::{exchanges, run, schema, test_file};
 pub use history::{Recorder, read_history};
 pub use render::{junit, show};
 pub use text::{secrets, visible};
-pub use verdict::{Judgement, Results, Verdict, judge};
+pub use verdict::{Results, Verdict};
 
 #[allow(deprecated)]
 pub use compat::operations;

@@ -1,32 +1,28 @@
-//! The verdict of a run: one name and one exit code, from its checks, its coverage and how it ended.
+//! The verdict of a run, and what it is decided from: the run's coverage, the events of its nodes, and how it ended.
 //!
 //! [`Verdict`] is the table in `docs/reference/interface.md#exit-codes`, and [`Results`] is the file that stores it.
-//! The verdict is a pure function of its input, whether a run has just ended or is checked again from its files
-//! ([`RunEnd`]).
+//! [`crate::judge`] decides it.
 
 pub(crate) mod busy_time;
 mod contention;
 mod coverage;
-mod decision;
 mod end;
 pub mod errors;
 mod expectations;
 mod failed_requests;
 pub(crate) mod figures;
 mod final_reads;
-mod findings;
-pub mod input;
+pub(crate) mod findings;
 pub mod load_coverage;
 pub mod node_events;
 pub mod nodes;
 pub mod outcomes;
 mod placement;
-mod reasons;
+mod reason;
 mod results;
-mod sensitivity;
+pub(crate) mod sensitivity;
 pub mod service;
 mod standing;
-mod violation_notes;
 
 use std::fmt;
 
@@ -38,23 +34,14 @@ pub use end::{Crash, RecoveryMiss, RunEnd, WHOLE};
 pub use expectations::Expectations;
 pub use failed_requests::FailedRequests;
 pub use final_reads::Ending;
-pub(crate) use input::{VerdictInput, run_finding, run_report};
 pub(crate) use outcomes::Outcomes;
 pub use outcomes::{FailureReason, OpCounts, Refused, failure_lines};
 pub use placement::{CellPlacement, FinalPlacement, PartitionPlacement};
-pub use reasons::Reason;
+pub use reason::Reason;
 pub(crate) use results::counts_by_name;
 pub use results::{Limitation, Results, on_keys};
 pub use sensitivity::{PLACES_MIN, by_kind, within};
 pub(crate) use standing::Standing;
-
-pub use crate::compat::{Judgement, judge, outranked};
-
-/// How many of a run's writes overlapped another write to the same key. An alias of [`Exposure`].
-pub type Contention = Exposure;
-
-/// The coverage of a run's final reads. An alias of [`Ending`].
-pub type FinalReads = Ending;
 
 /// The outcome of a command.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]

@@ -5,8 +5,10 @@ use std::fs;
 use growler_checker::history::{Event, History};
 use growler_checker::{Options, evaluate};
 use growler_results::repro::Repro;
-use growler_results::{Judgement, Results, RunFolder, report};
+use growler_results::{RunFolder, report};
 use serde_json::{Value, json};
+
+use crate::support::verdicts::{checked, results_of};
 
 /// A run in which an update of `l[0]` removed the wrong element, and a GetItem shows it.
 fn run(out: &std::path::Path, element: &str) -> RunFolder {
@@ -35,8 +37,7 @@ fn run(out: &std::path::Path, element: &str) -> RunFolder {
     let mut options = Options::default();
     options.model = Some("api".to_owned());
     let evaluation = evaluate(&History::new(&events).unwrap(), &options).unwrap();
-    let mut results =
-        Results::new(&Judgement { checks: evaluation.checks(), ..Judgement::default() }, &|_, _| false);
+    let mut results = results_of(&checked(evaluation.checks()));
     results.findings = evaluation.findings().cloned().collect();
     fs::write(out.join("history.jsonl"), lines.join("\n") + "\n").unwrap();
     let run = RunFolder::open(out).unwrap();

@@ -4,7 +4,10 @@ use std::fmt::Write as _;
 use std::fs;
 
 use growler_checker::history::History;
-use growler_results::{Judgement, Results, formats, report};
+use growler_results::judge::Checked;
+use growler_results::{formats, report};
+
+use crate::support::verdicts::results_of;
 
 const NO_TIMES: &str = "events have no times";
 
@@ -28,7 +31,7 @@ fn page(script: &str) -> String {
     fs::write(&file, edn).unwrap();
     let events = formats::read(&file, None).unwrap().1.events;
 
-    let results = Results::new(&Judgement::default(), &|_, _| false);
+    let results = results_of(&Checked::default());
     let page = file.with_extension("html");
     report::page_of(&file, &History::new(&events).unwrap(), &results, &page).unwrap();
     fs::read_to_string(page).unwrap()

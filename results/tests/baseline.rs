@@ -8,22 +8,24 @@ mod unproven_losses;
 use std::collections::BTreeSet;
 use std::fs;
 
-use growler_checker::anomaly::admits;
+use growler_checker::Evaluation;
 use growler_checker::api::{FailureSignature, StepResult};
 use growler_checker::evaluation::{Finished, Progress, cases_of};
 use growler_checker::finding::{BaselineStatus, Facts, Finding};
 use growler_checker::verdict::cases::{CaseFailure, CaseOutcome, CaseStatus, Cases};
-use growler_checker::verdict::features::FeatureStatus;
+use growler_checker::verdict::features::{FeatureStatus, FeatureSupport};
 use growler_checker::verdict::{Anomaly, Report, Validity};
 use growler_results::Verdict::{Pass, Unknown, Vacuous, Violation};
 use growler_results::baseline::{Digest, Gate, Record};
 use growler_results::files::baseline_file::BaselineFile;
+use growler_results::judge::Checked;
 use growler_results::summary::data::Summary;
-use growler_results::verdict::input::VerdictInput;
-use growler_results::verdict::{OpCounts, RunEnd};
+use growler_results::verdict::{Expectations, OpCounts, RunEnd};
 use growler_results::{Results, TestFile, junit};
 use proptest::prelude::*;
 use serde_json::json;
+
+use crate::support::verdicts::results_of_run;
 
 const SWEEP: [&str; 3] = ["a", "b", "c"];
 
@@ -33,11 +35,33 @@ fn finding(check: &str, name: &str, op: u64) -> Finding {
     finding
 }
 
-fn run_with(check: &'static str, findings: Vec<Finding>, cases: Option<Cases>) -> VerdictInput {
-    let valid = if findings.is_empty() { Validity::Valid } else { Validity::Invalid };
-    let stats = OpCounts { ops: 1, ok: 1, ..OpCounts::default() };
+/// A run with one `ok` operation.
+#[derive(Clone, Default)]
+struct Run {
+    evaluation: Evaluation,
+    expectations: Expectations,
+    features: FeatureSupport,
+    baseline: Option<Gate>,
+    end: RunEnd,
+}
 
-    let mut input = VerdictInput { stats, run: Some(RunEnd::default()), ..VerdictInput::default() };
+impl Run {
+    fn results(&self) -> Results {
+        let Self { evaluation, expectations, features, baseline, end } = self.clone();
+        let Evaluation { model, promise, .. } = evaluation.clone();
+        let outcomes = OpCounts { ops: 1, ok: 1, ..OpCounts::default() }.into();
+        let test = TestFile { model, promise, features, baseline, ..TestFile::default() };
+        results_of_run(&Checked { evaluation, outcomes, expectations, ..Checked::default() }, &test, end)
+    }
+
+    fn against(self, gate: Gate) -> Results {
+        Self { baseline: Some(gate), ..self }.results()
+    }
+}
+
+fn run_with(check: &'static str, findings: Vec<Finding>, cases: Option<Cases>) -> Run {
+    let valid = if findings.is_empty() { Validity::Valid } else { Validity::Invalid };
+    let mut input = Run::default();
     input
         .evaluation
         .finished(check, Finished { cases, ..Report { valid, findings, ..Report::valid() }.into() });
@@ -45,7 +69,7 @@ fn run_with(check: &'static str, findings: Vec<Finding>, cases: Option<Cases>) -
 }
 
 /// A run of `api`, written as `ID` for a pass and `ID=RESULT` otherwise, with `?` if partial. All violations share one finding.
-fn cases(text: &str) -> VerdictInput {
+fn cases(text: &str) -> Run {
     let mut findings = Vec::new();
     let mut outcomes = Vec::new();
     for (op, word) in (1..).zip(text.split_whitespace()) {
@@ -85,18 +109,18 @@ fn status(result: &str, op: u64) -> CaseStatus {
     }))
 }
 
-fn races(names: &str) -> VerdictInput {
+fn races(names: &str) -> Run {
     let findings = names.split_whitespace().zip(0..).map(|(name, op)| finding("linearizable", name, op));
     run_with("linearizable", findings.collect(), None)
 }
 
-fn record(run: &VerdictInput) -> Record {
-    Results::decide(run, &admits).observed
+fn record(run: &Run) -> Record {
+    run.results().observed
 }
 
-fn gate(before: &VerdictInput, now: VerdictInput, sweep: &[&str]) -> Results {
+fn gate(before: &Run, now: Run, sweep: &[&str]) -> Results {
     let gate = Gate::new("b.json".to_owned(), "w", Some(record(before)), &sweep.iter().copied().collect());
-    Results::decide(&VerdictInput { baseline: Some(gate), ..now }, &admits)
+    now.against(gate)
 }
 
 fn totals(results: &Results) -> String {
@@ -151,7 +175,7 @@ const WARNING: (usize, &str, &str) = (2, "valid-request-rejected", "warning");
 const SHAPE: &str = "wrong-response-shape";
 
 /// A run in which these steps of the case `a` are wrong, each with its name and result.
-fn wrong_steps(steps: &[(usize, &str, &str)]) -> VerdictInput {
+fn wrong_steps(steps: &[(usize, &str, &str)]) -> Run {
     let mut outcomes = cases_of(&cases("a=warning b c").evaluation).unwrap().clone();
     let CaseStatus::Failed(failure) = &mut outcomes.outcomes[0].status else { panic!("a passed") };
     let mut steps = steps.iter().map(|&(step, name, result)| StepResult {
@@ -164,7 +188,7 @@ fn wrong_steps(steps: &[(usize, &str, &str)]) -> VerdictInput {
     run_with("api", Vec::new(), Some(outcomes))
 }
 
-fn after_warning(steps: &[(usize, &str)]) -> VerdictInput {
+fn after_warning(steps: &[(usize, &str)]) -> Run {
     let mut all = vec![WARNING];
     all.extend(steps.iter().map(|&(step, result)| (step, SHAPE, result)));
     wrong_steps(&all)
@@ -238,7 +262,7 @@ fn only_an_update_that_was_written_adds_cases() {
         let mut gate = Gate::new("b.json".to_owned(), "w", None, &SWEEP.into());
         gate.update = true;
         gate.written = is_written;
-        let results = Results::decide(&VerdictInput { baseline: Some(gate), ..cases("a=1 b c") }, &admits);
+        let results = cases("a=1 b c").against(gate);
         assert!(totals(&results).ends_with(expected), "{}", totals(&results));
     }
 }
@@ -266,19 +290,19 @@ fn recorded_other_steps_are_stored_and_known() {
 #[test]
 fn a_workload_that_the_baseline_lacks_gets_a_note() {
     let gate = Gate::new("b.json".to_owned(), "w", None, &[].into());
-    let results = Results::decide(&VerdictInput { baseline: Some(gate), ..races("") }, &admits);
+    let results = races("").against(gate);
     let details = Digest::of(results.baseline.as_slice()).unwrap().details();
     assert_eq!(details, ["the baseline has no results of w; record them with --baseline-update"]);
 }
 
 /// A clean run that probed these features. The server lacks those that begin with `-`, and `?` is undecided.
-fn probed(names: &str) -> VerdictInput {
+fn probed(names: &str) -> Run {
     let support = |name: &str| match name.split_at(1) {
         ("-", name) => (name.to_owned(), FeatureStatus::Missing),
         ("?", name) => (name.to_owned(), FeatureStatus::Undecided),
         _ => (name.to_owned(), FeatureStatus::Supported),
     };
-    VerdictInput { features: names.split_whitespace().map(support).collect(), ..races("") }
+    Run { features: names.split_whitespace().map(support).collect(), ..races("") }
 }
 
 #[test]
@@ -354,7 +378,7 @@ fn only_a_lost_server_leaves_a_run_undecided_whose_recorded_cases_are_decided() 
             Vec::new(),
             Some(Cases { sweep_size: 3, outcomes, crash_suspects, ..Cases::default() }),
         );
-        run.add_check("api", Report::undecided("another case did not finish"));
+        run.evaluation.add_report("api", Report::undecided("another case did not finish"));
         assert_eq!(gate(&cases("a"), run, &SWEEP).verdict, verdict);
     }
 }
@@ -373,7 +397,7 @@ fn a_race_is_known_by_its_own_name_and_never_fixed() {
     }
 
     let mut short = races("stale-read");
-    short.run.as_mut().unwrap().coverage.min_ok = 2;
+    short.end.coverage.min_ok = 2;
     assert_eq!(gate(&races("stale-read"), short, &[]).verdict, Vacuous);
 }
 
@@ -477,9 +501,9 @@ fn an_update_names_the_cases_that_it_could_not_decide() {
     let mut update = Gate::new("b.json".to_owned(), "w", None, &SWEEP.into());
     update.update = true;
     update.written = true;
-    let run = VerdictInput { baseline: Some(update), ..cases("a b=undecided c=1? random=undecided") };
+    let run = Run { baseline: Some(update), ..cases("a b=undecided c=1? random=undecided") };
 
-    let details = Digest::of(Results::decide(&run, &admits).baseline.as_slice()).unwrap().details();
+    let details = Digest::of(run.results().baseline.as_slice()).unwrap().details();
     let note = "not recorded: timeouts, errors or a cap left 2 cases undecided, such as b";
     assert!(details.contains(&note.to_owned()), "{details:?}");
 }

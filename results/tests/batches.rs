@@ -11,12 +11,14 @@ use growler_results::formats::bounded::Interpretation;
 use growler_results::history::Order;
 use growler_results::history::limits::Limits;
 use growler_results::history::long::Operations;
+use growler_results::judge::Checked;
 use growler_results::run::RunFolder;
-use growler_results::verdict::input::VerdictInput;
 use growler_results::verdict::{FailureReason, OpCounts, Results};
 use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
 use serde_json::{Value, json};
+
+use crate::support::verdicts::{outcomes, results_of};
 
 const KEYS: usize = 8;
 pub(crate) const AMPLE: u64 = 1 << 40;
@@ -132,8 +134,7 @@ fn simulate(
 }
 
 pub(crate) fn results(evaluation: Evaluation, events: &[Event]) -> Results {
-    let input = VerdictInput { evaluation, stats: OpCounts::of(events), ..VerdictInput::default() };
-    Results::decide(&input, &growler_checker::anomaly::admits)
+    results_of(&Checked { evaluation, outcomes: outcomes(events), ..Checked::default() })
 }
 
 /// Without what may differ: the order of sentences, the effort of searches, and the number of sessions.

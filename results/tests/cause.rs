@@ -3,14 +3,18 @@
 use std::fs;
 use std::os::unix::fs::{FileExt, symlink};
 
+use growler_results::files::end_file::EndFile;
+use growler_results::judge::Checked;
 use growler_results::plan::PlanFile;
 use growler_results::repro::Repro;
-use growler_results::verdict::{Crash, Judgement, RecoveryMiss, RunEnd};
+use growler_results::verdict::{Crash, RecoveryMiss, RunEnd};
 use growler_results::{Results, RunFolder, TestFile, report};
 use serde_json::json;
 use tempfile::TempDir;
 
 use crate::support;
+
+use crate::support::verdicts::results_of_run;
 
 const MS: u64 = 1_000_000;
 
@@ -29,8 +33,9 @@ fn stale_read() -> (TempDir, RunFolder) {
 fn ended(end: RunEnd) -> (TempDir, RunFolder) {
     let (out, run) = stale_read();
     let test: TestFile = run.read_json(&run.test_json()).unwrap().unwrap();
-    run.write_json(&run.test_json(), &TestFile { end: Some(end.clone()), ..test }).unwrap();
-    let results = Results::new(&Judgement { run: Some(end), ..Judgement::default() }, &|_, _| false);
+    let test = TestFile { end: Some(EndFile::new(end.clone(), &[])), ..test };
+    run.write_json(&run.test_json(), &test).unwrap();
+    let results = results_of_run(&Checked::default(), &test, end);
     run.write_json(&run.results_json(), &results).unwrap();
     (out, run)
 }

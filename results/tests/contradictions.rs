@@ -6,9 +6,10 @@ use growler_checker::dynamodb::diagnosis::diagnose;
 use growler_checker::history::{Event, History, HistoryBuilder};
 use growler_checker::promise::checks_for;
 use growler_checker::verdict::{Anomaly, Budget};
-use growler_results::verdict::Judgement;
-use growler_results::{Results, report};
+use growler_results::report;
 use serde_json::{Value, json};
+
+use crate::support::verdicts::{checked, results_of};
 
 /// The page about a history with one event per millisecond, and only its first finding of this kind, after an edit.
 fn page(events: Vec<Event>, terms: [&str; 2], kind: &str, edit: impl Fn(&mut Anomaly)) -> String {
@@ -25,10 +26,7 @@ fn page(events: Vec<Event>, terms: [&str; 2], kind: &str, edit: impl Fn(&mut Ano
         Some((check.name().to_owned(), result))
     });
     assert!(check.is_some(), "no {kind} among {kinds:?}");
-    let results =
-        Results::new(&Judgement { checks: check.into_iter().collect(), ..Judgement::default() }, &|_, _| {
-            false
-        });
+    let results = results_of(&checked(check));
     let out = tempfile::tempdir().unwrap();
     let path = out.path().join("index.html");
     report::page_of(Path::new("history.jsonl"), &history, &results, &path).unwrap();

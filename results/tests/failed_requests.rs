@@ -1,12 +1,14 @@
 //! A run says when many requests failed without a fault, and does not pass if most did.
 
-use growler_checker::anomaly::admits;
 use growler_checker::history::{Event, EventType, Number, Process, pair};
+use growler_results::judge::Checked;
 use growler_results::objective::Assessment;
 use growler_results::plan::PlanFile;
 use growler_results::verdict::{FaultCoverage, OpCounts, RunEnd};
-use growler_results::{Judgement, Results, TestFile, Verdict};
+use growler_results::{Results, TestFile, Verdict};
 use serde_json::{Value, json};
+
+use crate::support::verdicts::results_of_run;
 
 const MS: u64 = 1_000_000;
 
@@ -41,9 +43,8 @@ impl Run {
         let test: TestFile = serde_json::from_value(test).unwrap();
         let assessment =
             Assessment::new(&[], &pair(&events).unwrap(), Some((&test, &self.end)), self.plan.as_ref());
-        let judgement =
-            Judgement { stats: OpCounts::of(&events), run: Some(self.end.clone()), ..Judgement::default() };
-        assessment.results(&judgement, &admits)
+        let checked = Checked { outcomes: OpCounts::of(&events).into(), assessment, ..Checked::default() };
+        results_of_run(&checked, &test, self.end.clone())
     }
 }
 

@@ -1,16 +1,18 @@
 //! Figures agree with a naive computation, and objectives decide only what a run can show.
 
-use growler_checker::anomaly::admits;
 use growler_checker::history::{Event, EventType, Number, Process, pair};
 use growler_checker::verdict::CheckResult;
+use growler_results::judge::Checked;
 use growler_results::objective::{Assessment, Objective, Status};
 use growler_results::performance::{Performance, measure, slices};
 use growler_results::plan::PlanFile;
-use growler_results::verdict::{OpCounts, RunEnd};
-use growler_results::{Judgement, Results, RunFolder, TestFile, Verdict, junit};
+use growler_results::verdict::{OpCounts, Reason, RunEnd};
+use growler_results::{Results, RunFolder, TestFile, Verdict, junit};
 use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
 use serde_json::{Value, json};
+
+use crate::support::verdicts::{checked, results_of, results_of_run};
 
 const MS: u64 = 1_000_000;
 const MAIN: (u64, u64) = (1_000 * MS, 11_000 * MS);
@@ -147,7 +149,9 @@ fn figures_agree_with_a_naive_computation() {
                 let objective = format!("{kind}{scope}p99<150ms").parse().unwrap();
                 let run = Some((&TestFile { window: Some(1), ..test.clone() }, &RunEnd::default()));
                 let window = Assessment::new(&[objective], &pair(&events).unwrap(), run, Some(&plan));
-                let counts = window.results(&Judgement::default(), &admits).objectives[0].counts.unwrap();
+                let counts = results_of(&Checked { assessment: window, ..Checked::default() }).objectives[0]
+                    .counts
+                    .unwrap();
                 let slow = latencies.iter().filter(|latency| **latency >= 150e6).count();
                 assert_eq!((counts.samples, counts.observed), (all as u64, slow as u64));
                 let served = latencies.iter().filter(|latency| latency.is_finite()).count();
@@ -162,16 +166,15 @@ fn figures_agree_with_a_naive_computation() {
 }
 
 /// The results of a run of these requests.
-fn judged(objective: &str, requests: &[Request], test: &TestFile, mut judgement: Judgement) -> Results {
+fn judged(objective: &str, requests: &[Request], test: &TestFile, checked: Checked, end: RunEnd) -> Results {
     let events = history(requests);
-    let end = judgement.run.get_or_insert_default().clone();
     let assessment =
         Assessment::new(&[objective.parse().unwrap()], &pair(&events).unwrap(), Some((test, &end)), None);
-    assessment.results(&Judgement { stats: OpCounts::of(&events), ..judgement }, &admits)
+    results_of_run(&Checked { outcomes: OpCounts::of(&events).into(), assessment, ..checked }, test, end)
 }
 
 fn results(objective: &str, requests: &[Request], pacing: &Value) -> Results {
-    judged(objective, requests, &test_file(pacing, &json!([])), Judgement::default())
+    judged(objective, requests, &test_file(pacing, &json!([])), Checked::default(), RunEnd::default())
 }
 
 fn verdict(objective: &str, requests: &[Request]) -> Verdict {
@@ -250,15 +253,15 @@ fn a_starved_harness_decides_nothing_and_a_real_violation_wins() {
 
     let test = test_file(&json!({"delays_ns": {"p90": 11 * MS}}), &json!([]));
     let invalid = CheckResult { valid: growler_checker::verdict::Validity::Invalid, ..CheckResult::valid() };
-    let wrong = Judgement { checks: [("linearizable".to_owned(), invalid)].into(), ..Judgement::default() };
-    assert_eq!(judged("p99<1s", &reads(1000), &test, wrong).verdict, Verdict::Violation);
+    let wrong = checked([("linearizable".to_owned(), invalid)]);
+    assert_eq!(judged("p99<1s", &reads(1000), &test, wrong, RunEnd::default()).verdict, Verdict::Violation);
 }
 
 #[test]
 fn a_run_that_broke_off_misses_no_objective() {
-    let run = Some(RunEnd { environment: vec!["the disk is full".to_owned()], ..RunEnd::default() });
+    let end = RunEnd { reasons: vec![Reason::environment("the disk is full")], ..RunEnd::default() };
     let test = test_file(&Value::Null, &json!([]));
-    let found = judged("p99<1ms", &reads(1000), &test, Judgement { run, ..Judgement::default() });
+    let found = judged("p99<1ms", &reads(1000), &test, Checked::default(), end);
     assert_eq!((found.verdict, found.objectives[0].status), (Verdict::Environment, Status::Undecided));
 }
 
@@ -279,7 +282,13 @@ fn a_recovery_that_was_cut_short_took_at_least_that_long() {
         ("recovery<1s", heal(None, Some(3_500 * MS)), Verdict::Violation),
         ("recovery<1h", heal(None, None), Verdict::Violation),
     ] {
-        let found = judged(objective, &reads(100), &test_file(&Value::Null, &heals), Judgement::default());
+        let found = judged(
+            objective,
+            &reads(100),
+            &test_file(&Value::Null, &heals),
+            Checked::default(),
+            RunEnd::default(),
+        );
         assert_eq!(found.verdict, expected, "{objective} of {heals}");
     }
 }
@@ -323,7 +332,7 @@ fn a_window_fails_only_by_what_it_proves_alone() {
         let mut requests = reads(200);
         requests.iter_mut().take(slow).for_each(|request| request.end += 420 * MS);
         let test = TestFile { window: Some(1), ..test_file(&pacing, &json!([])) };
-        let found = judged(objective, &requests, &test, Judgement { run: Some(end), ..Judgement::default() });
+        let found = judged(objective, &requests, &test, Checked::default(), end);
         (found.verdict, found.objectives[0].counts.map(|counts| (counts.observed, counts.certain)))
     };
     let plain = |objective, slow| window(objective, slow, Value::Null, RunEnd::default());
@@ -340,11 +349,14 @@ fn a_window_fails_only_by_what_it_proves_alone() {
     requests[..400].iter_mut().for_each(|request| request.outcome = "timeout");
     for (pacing, expected) in [(Value::Null, Verdict::Violation), (starved, Verdict::Pass)] {
         let test = TestFile { window: Some(1), ..test_file(&pacing, &json!([])) };
-        assert_eq!(judged("throughput>90", &requests, &test, Judgement::default()).verdict, expected);
+        assert_eq!(
+            judged("throughput>90", &requests, &test, Checked::default(), RunEnd::default()).verdict,
+            expected
+        );
     }
     let alone = results("throughput>40", &reads(200), &Value::Null);
     assert!(alone.reasons[0].ends_with("growler's rate asked for only 20.0/s"), "{:?}", alone.reasons);
-    let outage = RunEnd { environment: vec!["outage".to_owned()], ..RunEnd::default() };
+    let outage = RunEnd { reasons: vec![Reason::environment("outage")], ..RunEnd::default() };
     assert_eq!(window("p99<100ms", 200, Value::Null, outage), (Verdict::Environment, Some((200, 0))));
 }
 
@@ -357,7 +369,7 @@ fn a_busy_machine_and_growlers_delay_excuse_only_the_requests_that_they_can_expl
         let busy = json!({"busy": [{"start_ns": MAIN.0, "end_ns": MAIN.0 + 99 * MS, "taken_ns": 99 * MS}]});
         let outside_cpu = serde_json::from_value(busy).unwrap();
         let test = TestFile { window, outside_cpu, ..test_file(&pacing, &json!([])) };
-        judged(objective, &requests, &test, Judgement::default()).objectives.remove(0)
+        judged(objective, &requests, &test, Checked::default(), RunEnd::default()).objectives.remove(0)
     };
     for window in [None, Some(1)] {
         assert_eq!(status("p99<100ms", 0..200, Value::Null, window).status, Status::Missed);

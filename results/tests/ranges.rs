@@ -4,19 +4,23 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use growler_checker::history::{Event, History, HistoryBuilder, Outcome};
-use growler_checker::invariants::{bank::Bank, transfers::Transfers};
+use growler_checker::invariants::bank::Bank;
+use growler_checker::invariants::transfers::Transfers;
 use growler_checker::promise::checks_for;
 use growler_checker::verdict::{Anomaly, Budget, Check, CheckResult, Validity};
 use growler_checker::{Options, evaluate};
+use growler_results::judge::Checked;
 use growler_results::report;
-use growler_results::verdict::{Judgement, Results};
+use growler_results::verdict::Results;
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 use serde_json::{Value, json};
 
+use crate::support::verdicts::{checked, results_of};
+
 /// The text of each diagram on the page about these results.
-fn diagrams(events: &[Event], judgement: &Judgement) -> Vec<String> {
-    diagrams_of(events, &Results::new(judgement, &|_, _| false))
+fn diagrams(events: &[Event], judgement: &Checked) -> Vec<String> {
+    diagrams_of(events, &results_of(judgement))
 }
 
 fn diagrams_of(events: &[Event], results: &Results) -> Vec<String> {
@@ -32,11 +36,11 @@ fn diagrams_of(events: &[Event], results: &Results) -> Vec<String> {
     page.split("<figure class=\"range").skip(1).map(text).collect()
 }
 
-fn judged(events: &[Event], checks: &[Box<dyn Check>]) -> Judgement {
+fn judged(events: &[Event], checks: &[Box<dyn Check>]) -> Checked {
     let history = History::new(events).unwrap();
     let checks =
         checks.iter().map(|check| (check.name().to_owned(), check.judge(&history, &Budget::default())));
-    Judgement { checks: checks.collect(), ..Judgement::default() }
+    checked(checks)
 }
 
 #[track_caller]
@@ -87,7 +91,7 @@ fn two_responses_of_a_counter_contradict_each_other() {
 #[test]
 fn a_given_initial_value_is_not_taken_for_zero() {
     let events = added([2]).read(1, 8).events();
-    let mut results = Results::new(&judged(&events, &checks("counter", "bounded")), &|_, _| false);
+    let mut results = results_of(&judged(&events, &checks("counter", "bounded")));
     assert!(!diagrams_of(&events, &results).is_empty());
     results.initial = Some(json!(4));
     let shown = diagrams_of(&events, &results).concat();
@@ -194,7 +198,7 @@ fn a_lost_remove_marks_only_its_own_element() {
     let events = history.events();
     let lost = Anomaly { key: events[0].key.clone(), ..Anomaly::claim("lost-write", &[6, 8]) };
     let result = CheckResult { valid: Validity::Invalid, anomalies: vec![lost], ..CheckResult::valid() };
-    let judgement = Judgement { checks: [("convergence".to_owned(), result)].into(), ..Judgement::default() };
+    let judgement = checked([("convergence".to_owned(), result)]);
     let shown = diagrams(&events, &judgement).concat();
     assert!(shown.contains("element 2 of k, although it was removed"), "{shown}");
     assert!(shown.contains("1 either present") && !shown.contains("more"), "{shown}");
@@ -276,7 +280,7 @@ fn simulate(model: &str, seed: u64) -> Vec<Event> {
 }
 
 /// Findings that accuse each of these operations, with the one before it as context.
-fn accuse(check: &str, indexes: &[u64]) -> Judgement {
+fn accuse(check: &str, indexes: &[u64]) -> Checked {
     let anomaly = |(at, index): (usize, &u64)| {
         let context = &indexes[at.saturating_sub(1)..at];
         let fields =
@@ -285,7 +289,7 @@ fn accuse(check: &str, indexes: &[u64]) -> Judgement {
     };
     let anomalies = indexes.iter().enumerate().map(anomaly).collect();
     let result = CheckResult { valid: Validity::Invalid, anomalies, ..CheckResult::valid() };
-    Judgement { checks: [(check.to_owned(), result)].into(), ..Judgement::default() }
+    checked([(check.to_owned(), result)])
 }
 
 #[test]
@@ -339,8 +343,7 @@ fn a_diagram_draws_the_stored_bounds() {
     assert_eq!(*range, json!({"least": 5, "most": 5}));
     range["most"] = 6.into();
 
-    let mut results =
-        Results::new(&Judgement { checks: evaluation.checks(), ..Judgement::default() }, &|_, _| false);
+    let mut results = results_of(&checked(evaluation.checks()));
     results.findings = vec![serde_json::from_value(stored).unwrap()];
     assert!(diagrams_of(&events, &results).concat().contains("Possible 5 to 6"));
 }

@@ -6,8 +6,8 @@ use std::os::unix::ffi::OsStrExt;
 use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
 
+use growler_results::Verdict;
 use growler_results::runs_index::{Kind, Listing, PageError, Status};
-use growler_results::{Verdict, verdict::RunEnd};
 use serde_json::{Value, json};
 use tempfile::tempdir;
 
@@ -23,7 +23,7 @@ fn test_file(name: &str, second: u32) -> Value {
             "started": format!("2026-11-21T03:04:{second:02}Z"),
             "phases": [{"name": "main", "start_ns": 0, "end_ns": 12_500_000_000_u64}],
         },
-        "end": RunEnd::default(),
+        "end": {},
     })
 }
 

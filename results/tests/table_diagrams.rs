@@ -7,8 +7,10 @@ use growler_checker::dynamodb::diagnosis::diagnose;
 use growler_checker::history::{Event, History};
 use growler_checker::verdict::{Anomaly, Budget};
 use growler_checker::{checks_for, default_promise};
-use growler_results::{Judgement, Results, report};
+use growler_results::report;
 use serde_json::{Value, json};
+
+use crate::support::verdicts::{checked, results_of};
 
 /// An operation as its completion's line. With `"during": true` it begins before the one before it.
 fn op(api: &str, f: &str, key: &str, value: impl Into<Value>) -> Value {
@@ -50,8 +52,8 @@ fn edited(model: &str, kind: &str, ops: &[Value], edit: impl Fn(&mut Anomaly)) -
         edit(&mut result.anomalies[0]);
         Some((check.name().to_owned(), result))
     });
-    let checks = [found.unwrap_or_else(|| panic!("no check found {kind}"))].into();
-    let results = Results::new(&Judgement { checks, ..Judgement::default() }, &|_, _| false);
+    let checks = [found.unwrap_or_else(|| panic!("no check found {kind}"))];
+    let results = results_of(&checked(checks));
     let out = tempfile::tempdir().unwrap();
     let file = out.path().join("page.html");
     report::page_of("history.jsonl".as_ref(), &history, &results, &file).unwrap();

@@ -33,17 +33,19 @@ use growler_results::formats::Format;
 use growler_results::formats::bounded::{Imported, Interpretation};
 use growler_results::history::Order;
 use growler_results::history::limits::Limits;
+use growler_results::judge::{Checked, Judgement, judge_findings};
 use growler_results::objective::{Assessment, Objective};
 use growler_results::schema::Versioned;
-use growler_results::verdict::{Expectations, Results, Verdict};
+use growler_results::verdict::{Expectations, Reason, Results, Verdict};
 use growler_results::{RecordedRun, TestFile};
 use growler_workloads::dynamodb::outcome::is_refusal;
 use serde_json::Value;
 use tracing::info;
 
 use crate::error::{Blame, CommandError};
+use crate::judge::baseline::rerun_command;
 use crate::judge::model_command::{self, ModelCommand};
-use crate::judge::{Checked, Checks, Loaded, durability, reading_progress, recorded_terms};
+use crate::judge::{Checks, Loaded, durability, reading_progress, recorded_terms};
 use crate::linked::model::CustomModel;
 use crate::linked::{self};
 use crate::memory::{MemoryLimit, suit_pages_to};
@@ -192,8 +194,8 @@ impl CheckCommand {
     ) -> Result<(Results, Option<Loaded>), CommandError> {
         let (history, checked) = match memory.run(move || self.prepare(run, memory)) {
             Ok(prepared) => {
-                let checked = self.check(prepared?, run, memory)?;
-                (Some(checked.loaded), checked)
+                let prepared = prepared?;
+                (Some(prepared.loaded), self.check(prepared, run, memory)?)
             }
             Err(why) => (None, self.unread(run, &why)),
         };
@@ -201,12 +203,33 @@ impl CheckCommand {
             return Err(anyhow::anyhow!(why)).environment();
         }
 
-        let mut results = checked.decide(run);
-        if history.is_none() {
-            results.valid = results.valid.max(Validity::Unknown);
-        }
+        let mut judgement = judge_findings(&checked, run);
+        let results_of = |judgement: &Judgement<'_>| {
+            let mut results = judgement.results(run);
+            results.rerun = run.and_then(|run| rerun_command(&run.test, &results));
+            if history.is_none() {
+                results.valid = results.valid.max(Validity::Unknown);
+            }
+            results
+        };
 
-        self.write_page(history, &mut results, memory)?;
+        // If the history was not read or memory runs out, the page has no operations, which is a further reason.
+        let mut results = results_of(&judgement);
+        if let Some(page) = &self.html {
+            let written = history.ok_or_else(|| "the history was not read".to_owned()).and_then(|history| {
+                let results = results.clone();
+                memory.run(move || history.recording.write_page(&self.history, &results, page))
+            });
+            let without_operations = |why| {
+                judgement.late.push(Reason::new(
+                    Verdict::Unknown,
+                    format!("{} has no operations: {why}", page.display()),
+                ));
+                results = results_of(&judgement);
+                Recording::default().write_page(&self.history, &results, page)
+            };
+            written.unwrap_or_else(without_operations).environment()?;
+        }
         Ok((results, history))
     }
 
@@ -216,14 +239,13 @@ impl CheckCommand {
         evaluation.reports.insert("reading".to_owned(), CheckResult::undecided(why).into());
         // Record the reason separately too, because the verdict of a run without operations does not show its checks.
         let unfinished =
-            run.map(|_| (Verdict::Unknown, format!("the history was not read to its end: {why}")));
+            run.map(|_| Reason::new(Verdict::Unknown, format!("the history was not read to its end: {why}")));
 
         Checked {
-            loaded: Loaded::empty(),
             evaluation,
-            assessment: Assessment::default(),
             expectations: self.expectations(run),
             unfinished: Vec::from_iter(unfinished),
+            ..Checked::default()
         }
     }
 
@@ -438,7 +460,7 @@ impl CheckCommand {
             evaluation.remarks.push(Note::remark(completions::NOTE));
         }
         Ok(Checked {
-            loaded,
+            outcomes: loaded.recording.outcomes.clone(),
             evaluation,
             assessment,
             expectations: self.expectations(run),
@@ -458,25 +480,5 @@ impl CheckCommand {
 
         let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build().environment()?;
         Ok(runtime.block_on(Checks { memory: Some(memory), ..checks }.run(over, say)))
-    }
-
-    /// Writes the HTML report of `--html`, if given. If the history was not read or memory runs out, the report has no
-    /// operations, and an `unknown` verdict with that reason is added to `results`.
-    fn write_page(
-        &'static self,
-        history: Option<Loaded>,
-        results: &mut Results,
-        memory: &MemoryLimit,
-    ) -> Result<(), CommandError> {
-        let Some(page) = &self.html else { return Ok(()) };
-        let written = history.ok_or_else(|| "the history was not read".to_owned()).and_then(|history| {
-            let results = results.clone();
-            memory.run(move || history.recording.write_page(&self.history, &results, page))
-        });
-        let without_operations = |why| {
-            results.add(Verdict::Unknown, format!("{} has no operations: {why}", page.display()));
-            Recording::default().write_page(&self.history, results, page)
-        };
-        written.unwrap_or_else(without_operations).environment()
     }
 }

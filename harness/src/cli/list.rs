@@ -2,6 +2,7 @@
 
 use clap::Args;
 use growler_checker::promise::Terms;
+use growler_results::baseline::is_pattern;
 use growler_results::formats::Format;
 use growler_results::verdict::Verdict;
 use growler_workloads::builtin::api::{case_requests, sweep_ids};
@@ -10,7 +11,7 @@ use serde_json::Value;
 
 use crate::error::{Blame, CommandError};
 use crate::judge::needs_whole_history;
-use crate::spec::{What, is_pattern, matching_cases};
+use crate::spec::{What, matching_cases};
 use crate::terminal::{is_verbose, is_watched, say};
 
 /// Options of `growler list`.

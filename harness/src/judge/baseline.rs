@@ -1,5 +1,4 @@
-//! Updates a baseline (a file of known defects) from a run's results, reports unfinished test cases, and builds the
-//! command that reruns one case.
+//! Updates a baseline (a file of known defects) from a run's results, and builds the command that reruns one case.
 //!
 //! A *case* is a short sequence of requests that the workload `api` sends as one test, and the *sweep* is the fixed list of
 //! cases. The *gate* compares a run with its baseline. The *planner* is how faults are scheduled: at random times, or by
@@ -8,20 +7,17 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use growler_checker::Evaluation;
-use growler_checker::evaluation::cases_of;
 use growler_checker::finding::facts::api::ApiFacts;
 use growler_checker::finding::{Facts, Finding};
-use growler_checker::verdict::cases::CaseStatus;
-use growler_results::baseline::{Gate, Planner, Record, case_outcomes};
+use growler_results::baseline::{Gate, Planner, Record};
 use growler_results::files::baseline_file::BaselineFile;
+use growler_results::judge::single_case;
 use growler_results::run::RunError;
 use growler_results::test_file::command_line;
 use growler_results::{Results, TestFile, Verdict};
 use growler_workloads::builtin::api::is_hazard;
 
-use crate::spec::{Arguments, PLAN_SCENARIOS, is_pattern, sweep_of};
-use crate::terminal::counted;
+use crate::spec::{Arguments, PLAN_SCENARIOS, sweep_of};
 
 /// The options that concern a whole run, and are removed from the command that reruns a single case.
 #[rustfmt::skip]
@@ -147,49 +143,4 @@ fn case_to_rerun(results: &Results) -> Option<(&str, bool)> {
 fn case_of(finding: &Finding) -> Option<&str> {
     let Facts::Api(ApiFacts::Mismatch { counterexample, .. }) = &finding.facts else { return None };
     Some(counterexample.source.as_ref()?.cases.first()?.as_str())
-}
-
-fn single_case(test: &TestFile) -> Option<String> {
-    test.values_of("case").pop().filter(|case| !is_pattern(case))
-}
-
-/// A sentence on why the run is inconclusive because cases have no result: it ended before reaching them, none that `--case`
-/// selects finished, or some are undecided although `--case` or a full baseline update needs them all. Otherwise `None`.
-pub(crate) fn unfinished_cases(test: &TestFile, evaluation: &Evaluation) -> Option<String> {
-    if let Some(id) = single_case(test) {
-        return unfinished_case(&id, evaluation);
-    }
-
-    let cases = cases_of(evaluation)?;
-    if cases.unreached > 0 {
-        return Some(format!("the run ended before it reached {}", counted(cases.unreached, "case")));
-    }
-
-    let has_decided =
-        cases.outcomes.iter().any(|case| matches!(case.status, CaseStatus::Passed | CaseStatus::Failed(_)));
-    let pattern = test.values_of("case").pop();
-    if let Some(pattern) = pattern.as_ref().filter(|_| !has_decided) {
-        return Some(format!("no case of `{pattern}` finished: each is skipped, not offered or undecided"));
-    }
-
-    // A run that is compared with a baseline checks this itself. An update with a limit records the cases that it could decide.
-    let must_decide_all = match &test.baseline {
-        Some(gate) => gate.update && cases.is_whole,
-        None => pattern.is_some(),
-    };
-    let undecided = Vec::from_iter(cases.outcomes.iter().filter(|case| case.status.is_undecided()));
-    let first = undecided.first().filter(|_| must_decide_all)?;
-
-    let count = counted(undecided.len(), "case");
-    let remedy =
-        if test.baseline.is_some() { "; raise --timeout, or give --time to record the others" } else { "" };
-    Some(format!("timeouts, errors or a cap left {count} undecided, such as {}{remedy}", first.id))
-}
-
-fn unfinished_case(id: &str, evaluation: &Evaluation) -> Option<String> {
-    match case_outcomes(evaluation).find(|case| case.id == id).map(|case| &case.status) {
-        Some(CaseStatus::Passed | CaseStatus::Failed(_)) => None,
-        Some(CaseStatus::Unsupported) => Some(format!("the case {id} needs a feature that the server lacks")),
-        _ => Some(format!("the case {id} did not finish")),
-    }
 }

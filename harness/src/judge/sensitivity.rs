@@ -23,16 +23,15 @@ use growler_checker::sensitivity::{AMID_WRITES, Sensitivity, SensitivityPlan};
 use growler_checker::transactions::{self, Isolation, Level, Phenomenon, Within};
 use growler_checker::verdict::{Anomaly, Check};
 use growler_results::RecordedRun;
-use growler_results::verdict::Verdict;
+use growler_results::judge::Checked;
+use growler_results::verdict::{Results, Verdict};
 
 use super::loaded::Loaded;
 use super::time_budget::stopped_after;
-use super::verdict::Checked;
 
 /// Whether to measure the run's sensitivity: it passes so far, no finding is excused by a baseline (a file of known defects),
 /// `--expect` names no anomaly, and growler's own tests have not turned the measurement off.
-pub(crate) fn matters(checked: &Checked, run: &RecordedRun) -> bool {
-    let results = checked.decide(Some(run));
+pub(crate) fn matters(checked: &Checked, run: &RecordedRun, results: &Results) -> bool {
     let passed = results.verdict == Verdict::Pass && !results.findings.iter().any(Finding::passes_baseline);
     passed && checked.expectations.expect.is_empty() && !is_skipped_for_tests(checked, run)
 }

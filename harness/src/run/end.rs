@@ -1,4 +1,5 @@
-//! The end of a run: its history is read back, measured and checked, and the verdict and reports are written.
+//! The end of a run: the order in which its history is read back, measured, checked and judged, and its files are written.
+//! [`crate::judge`] runs the checks, and `growler_results::judge` decides the verdict.
 //!
 //! The run's *record* is what it leaves besides its history, such as its notes and the events of its nodes. The *alarm* of
 //! `--fail-fast` is a violation that was found while the history grew. A *window* is one of the consecutive runs of a *watch*
@@ -6,35 +7,32 @@
 
 mod coverage;
 mod guard;
+mod notes;
+mod writing;
 
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::time::Instant;
 
 use growler_checker::Evaluation;
 use growler_checker::collections::collect_tree::CollectTree;
 use growler_checker::evaluation::Plan;
-use growler_checker::finding::{Finding, Note, NoteKind};
-use growler_checker::history::{History, pair};
+use growler_checker::finding::Note;
+use growler_checker::history::History;
 use growler_checker::sensitivity::ending::keep_blind_ends;
-use growler_checker::verdict::{Check, Report, Validity};
-use growler_results::exchanges::{self, ExchangeLog, ExchangesFile};
-use growler_results::files::recording::Recording;
-use growler_results::objective::Assessment;
-use growler_results::verdict::{Results, RunEnd, Verdict};
+use growler_checker::verdict::{Check, Report};
+use growler_results::exchanges::ExchangeLog;
+use growler_results::judge::{Checked, Judgement, judge_findings};
+use growler_results::verdict::{Reason, Results, Verdict};
 use growler_results::{RecordedRun, RunFolder};
 
-use self::guard::{Gap, Guard};
+use self::guard::Guard;
 use super::custom::Custom;
-use super::fail_fast;
 use super::progress::Progress;
 use super::record::{LoadRecord, Record, interrupted_during};
 use crate::interrupt::Interrupt;
-use crate::judge::{Checked, Checks, Loaded, Pace, baseline, sensitivity};
+use crate::judge::{Checks, Loaded, Pace, baseline, sensitivity};
 use crate::spec::TestSpec;
-
-/// The text of a note on the parts of DynamoDB's API that the default workload does not test.
-const BEYOND_REGISTERS: &str =
-    "conditions, transactions, queries, indexes and streams; `growler audit` tests them";
 
 /// The outcome of a run.
 pub(crate) struct Finished {
@@ -85,7 +83,7 @@ pub(super) async fn finish(context: Context, folder: RunFolder, record: Record) 
     // Coverage comes first, since the checks may use up the memory. `growler check` can repeat the checks, but not this.
     let covered = match read {
         Ok(_) => ending.measure_coverage().await,
-        Err(gap) => Err(gap),
+        Err(reason) => Err(reason),
     };
     let spec = &ending.context.spec;
     let has_many_cases = spec.has_recorded_cases() || spec.ends_with_cases();
@@ -93,19 +91,25 @@ pub(super) async fn finish(context: Context, folder: RunFolder, record: Record) 
         Pace::after(ending.load.elapsed).with_cases(has_many_cases).limited_to(spec.options.check_time);
     let evaluation = ending.check(&pace).await;
     let excluded = ending.exclude_findings(&evaluation).await;
-    if let Err(gap) = covered.and(excluded) {
-        ending.store(gap);
+    ending.run.end.reasons.extend(covered.and(excluded).err());
+    ending.note_findings(&evaluation);
+
+    let outcomes = loaded.recording.outcomes.clone();
+    let mut checked =
+        Checked { evaluation, outcomes, expectations: ending.run.test.expectations(), ..Checked::default() };
+    let assessing = Instant::now();
+    ending.assess(&mut checked).await;
+    checked.unfinished.extend(ending.model_failure());
+
+    let mut judgement = ending.judge(&checked);
+    // The time that the figures took is not taken from the measurement.
+    ending.measure_sensitivity(&checked, &judgement, pace.measured_by() + assessing.elapsed()).await;
+    ending.note_interruption();
+    if ending.update_baseline(&checked, &judgement) {
+        judgement = ending.judge(&checked);
     }
 
-    let mut checked = ending.note_findings(evaluation);
-    ending.measure_sensitivity(&checked, &pace).await;
-    ending.note_interruption();
-    ending.assess(&mut checked).await;
-    ending.note_interruption();
-    checked.unfinished.extend(ending.model_failure());
-    ending.update_baseline(&checked);
-
-    let results = ending.write_down(checked).await;
+    let results = ending.write_down(judgement).await;
     loaded.discard();
     ending.guard.memory.release();
     ending.context.progress.finish();
@@ -113,96 +117,36 @@ pub(super) async fn finish(context: Context, folder: RunFolder, record: Record) 
 }
 
 impl Ending {
-    /// Records that a step did not finish: the verdict that follows, and the reason. They are stored with the run, so that they
-    /// also affect the verdict of a later `growler check`.
-    fn store(&mut self, (verdict, why): Gap) {
-        if verdict == Verdict::Internal {
-            self.run.end.internal.push(why);
-        } else {
-            self.run.end.told.push((verdict, why));
-        }
+    fn judge<'c>(&self, checked: &'c Checked) -> Judgement<'c> {
+        judge_findings(checked, Some(&self.run))
+    }
+
+    fn results(&self, judgement: &Judgement<'_>) -> Results {
+        let results = judgement.results(Some(&self.run));
+        Results { rerun: baseline::rerun_command(&self.run.test, &results), ..results }
     }
 
     fn remark(&mut self, text: String) {
-        self.run.test.typed_notes.push(Note::remark(text));
+        self.run.test.notes.push(Note::remark(text));
     }
 
     fn note_interruption(&mut self) {
         let interrupt = &self.context.interrupt;
-        if interrupt.requested() {
-            self.run.end.interrupted.get_or_insert_with(|| interrupted_during("check", interrupt.why()));
+        if interrupt.requested() && !self.run.end.has(Verdict::Interrupted) {
+            self.run.end.reasons.push(interrupted_during("check", interrupt));
         }
     }
 
-    /// Adds the notes and errors that follow from the findings: an unconfirmed alarm of `--fail-fast`, planted bugs that were not
-    /// found, untested APIs, and data that may have been only in memory. Returns the evaluation with its history.
-    fn note_findings(&mut self, evaluation: Evaluation) -> Checked {
-        self.run.end.internal.extend(self.false_alarm(&evaluation));
-
-        let found: Vec<_> = evaluation.findings().flat_map(Finding::names).collect();
-        let unseen = self.context.spec.unseen_bugs(&found);
-        self.run.test.typed_notes.splice(0..0, unseen.into_iter().map(Note::remark));
-        if found.is_empty() && self.context.spec.has_default_workload_on_dynamodb() {
-            self.run.test.typed_notes.push(Note::new(NoteKind::NotTested, BEYOND_REGISTERS));
-        }
-        if self.may_have_lost_memory(&evaluation) {
-            self.remark(super::faults::disruptions::IN_MEMORY.to_owned());
-        }
-
-        Checked {
-            loaded: self.loaded,
-            evaluation,
-            assessment: Assessment::default(),
-            expectations: self.run.test.expectations(),
-            unfinished: Vec::new(),
-        }
-    }
-
-    /// Whether the findings may only mean that the cluster keeps its data in memory. It would then lose data, or its tables,
-    /// the first time that all nodes are down.
-    fn may_have_lost_memory(&self, evaluation: &Evaluation) -> bool {
-        let Some(restart_ns) = self.load.first_full_restart_ns else { return false };
-        // The note advises limiting faults to a minority of the nodes, which a single node does not have.
-        if self.context.spec.target.cluster().is_none_or(|file| file.nodes.len() < 2) {
-            return false;
-        }
-
-        let operations = self.loaded.history.operations();
-        let start_ns = |index: &u64| {
-            let at = operations.binary_search_by_key(index, |op| op.index).ok()?;
-            Some(operations[at].start_ns())
-        };
-        let period = |finding: &Finding| {
-            let starts = finding.anomaly.ops.iter().filter_map(start_ns);
-            starts.clone().min().zip(starts.max())
-        };
-        let is_loss = |finding: &&Finding| finding.names().any(|name| name.starts_with("lost-"));
-        let losses = evaluation.findings().filter(is_loss).filter_map(period);
-        let has_served_since = operations.iter().any(|op| op.start_ns() > restart_ns && op.is_served());
-        let has_stayed_down = !self.run.end.not_recovered.is_empty() && !has_served_since;
-        first_loss_spans(losses, restart_ns) || has_stayed_down
-    }
-
-    /// An error message that reports a bug in growler, if `--fail-fast` raised an alarm and the checks do not confirm it.
-    fn false_alarm(&self, evaluation: &Evaluation) -> Option<String> {
-        let events = match self.loaded.long() {
-            // A long history may have too many findings to list them for every key, so any finding confirms the alarm.
-            Some(_) if evaluation.validity() == Validity::Invalid => return None,
-            Some(_) => self.loaded.history.events().last()?.index as usize,
-            None => self.loaded.history.events().len(),
-        };
-        fail_fast::contradiction(self.load.alarm.as_ref()?, &evaluation.checks(), events)
-    }
-
-    /// If `--model-command` failed, returns an `environment` verdict and the reason. That is not stored with the run, since a
+    /// If `--model-command` failed, returns the reason. That is not stored with the run, since a
     /// corrected model can check the run again.
-    fn model_failure(&self) -> Option<Gap> {
-        Some((Verdict::Environment, self.context.custom.as_ref()?.model.failure()?))
+    fn model_failure(&self) -> Option<Reason> {
+        self.context.custom.as_ref()?.model.failure().map(Reason::environment)
     }
 
     /// Measures the run's performance and compares it with the `--slo` objectives. The result, or the reason why there is none,
     /// goes into `checked`.
-    async fn assess(&self, checked: &mut Checked) {
+    async fn assess(&mut self, checked: &mut Checked) {
+        self.note_interruption();
         let loaded = self.loaded;
         let objectives = self.context.spec.options.slo.clone();
         let test = self.run.test.clone();
@@ -215,23 +159,23 @@ impl Ending {
 
         match self.guard.run("the figures were not measured", step).await {
             Ok(assessment) => checked.assessment = assessment,
-            Err(gap) => checked.unfinished.push(gap),
+            Err(reason) => checked.unfinished.push(reason),
         }
+        self.note_interruption();
     }
 
-    /// With `--baseline-update`, writes this run's results to the baseline file, unless a step did not finish. A failure is
-    /// recorded as an `environment` error of the run.
-    fn update_baseline(&mut self, checked: &Checked) {
+    /// With `--baseline-update`, writes this run's results to the baseline file, unless a step did not finish. Returns whether
+    /// they were written, which changes how the findings compare with the baseline.
+    fn update_baseline(&mut self, checked: &Checked, judgement: &Judgement<'_>) -> bool {
         let gate = self.run.test.baseline.clone().filter(|gate| gate.update && checked.unfinished.is_empty());
         let Some((mut gate, path)) = gate.zip(self.context.spec.options.known.baseline.as_ref()) else {
-            return;
+            return false;
         };
 
-        let results = checked.decide(Some(&self.run));
-        if let Err(error) = baseline::update(path, &mut gate, &self.run.test, &results) {
-            self.run.end.environment.push(error.to_string());
+        if let Err(error) = baseline::update(path, &mut gate, &self.run.test, &self.results(judgement)) {
+            self.run.end.reasons.push(Reason::after_load(Verdict::Environment, error.to_string()));
         }
-        self.run.test.baseline = Some(gate);
+        self.run.test.baseline.insert(gate).written
     }
 
     /// Returns a closure that selects the checks: the workload's, and those that the recorded API calls allow. It may
@@ -293,9 +237,9 @@ impl Ending {
 
     /// If the run passes so far, measures its sensitivity: the fraction of anomalies that the checks detect when these
     /// are inserted into copies of the history. An interruption discards the measurement.
-    async fn measure_sensitivity(&mut self, checked: &Checked, pace: &Pace) {
+    async fn measure_sensitivity(&mut self, checked: &Checked, judgement: &Judgement<'_>, until: Instant) {
         let Context { spec, interrupt, progress, .. } = &self.context;
-        if interrupt.requested() || !sensitivity::matters(checked, &self.run) {
+        if interrupt.requested() || !sensitivity::matters(checked, &self.run, &self.results(judgement)) {
             return;
         }
         let Some(plan) = self.planning() else { return };
@@ -305,7 +249,6 @@ impl Ending {
         let checks = checked.evaluation.checks().into_iter();
         let found = checks.map(|(name, check)| (name, check.anomalies)).collect_tree();
         let seed = spec.seeds.stream("sensitivity");
-        let until = pace.measured_by();
         let long_lags = self.load.long_lags.clone();
         let step = move || sensitivity::measure_loaded(&plan(), loaded, found, long_lags, seed, until);
         let measured = tokio::select! {
@@ -319,106 +262,13 @@ impl Ending {
                 keep_blind_ends(&mut measured, spec.options.min_sensitivity);
                 self.run.end.coverage.sensitivity = measured;
             }
-            Err(gap) => self.store(gap),
+            Err(reason) => self.run.end.reasons.push(reason),
         }
     }
-
-    /// Decides the verdict, writes the results, `exchanges.json` (requests and responses) and the report, and returns the
-    /// results. If the results or the report cannot be written, a violation is still reported, but a pass becomes `environment`.
-    async fn write_down(&mut self, mut checked: Checked) -> Results {
-        self.context.progress.phase("report", "");
-        let loaded = self.loaded;
-        let folder = self.run.folder.clone();
-
-        // The exchange log is deleted before the verdict is written, and `exchanges.json` is written after it, so that
-        // the verdict gets the space on a full disk.
-        let exchanges = self.collect_exchanges(&checked).await.unwrap_or_else(|(_, why)| {
-            self.remark(why);
-            None
-        });
-        let mut results = self.keep(&checked);
-        if let Some(exchanges) = exchanges
-            && let Err(e) = folder.write_json(&folder.exchanges_json(), &exchanges)
-        {
-            self.remark(format!("the exchanges are lost: {e}"));
-            results = self.keep(&checked);
-        }
-
-        // Render the report. If that cannot finish, render one without operations.
-        let shown = results.clone();
-        let show = move || {
-            let failures = loaded.recording.show(&folder, &shown, step_summary().as_deref());
-            loaded.recording.verify().map(|()| failures)
-        };
-        let failures = self.guard.run("the report has no operations", show).await.unwrap_or_else(|gap| {
-            loaded.discard();
-            checked.unfinished.push(gap);
-            results = self.keep(&checked);
-            Recording::default().show(&self.run.folder, &results, step_summary().as_deref())
-        });
-        if !failures.is_empty() {
-            self.run.end.environment.extend(failures.iter().map(ToString::to_string));
-            results = self.keep(&checked);
-        }
-        results
-    }
-
-    async fn collect_exchanges(&mut self, checked: &Checked) -> Result<Option<ExchangesFile>, Gap> {
-        let Some(Exchanges { log, secrets }) = self.context.exchanges.take() else { return Ok(None) };
-        let loaded = self.loaded;
-        let results = checked.decide(Some(&self.run));
-        let nodes = crate::target::destinations(self.context.spec.hides_nodes(), self.run.test.nodes.clone());
-        let step = move || {
-            let events = loaded.recording.around(&results)?;
-            let operations = pair(&events).map_err(|error| error.to_string())?;
-            Ok(exchanges::collect(&log, &results, &operations, &nodes, &secrets))
-        };
-        self.guard.run("the exchanges are lost", step).await
-    }
-
-    /// Decides the verdict, and writes `test.json` and `results.json`. A failed write adds an `environment` reason to the
-    /// results.
-    fn keep(&mut self, checked: &Checked) -> Results {
-        let notes = self.run.test.typed_notes.iter().map(Note::to_string).collect();
-        self.run.test.end = Some(RunEnd { notes, ..self.run.end.clone() });
-        let mut results = checked.decide(Some(&self.run));
-
-        let folder = &self.run.folder;
-        let kept = [
-            folder.write_json(&folder.test_json(), &self.run.test),
-            folder.write_json(&folder.results_json(), &results),
-        ];
-        for why in kept.into_iter().filter_map(|kept| Some(kept.err()?.to_string())) {
-            results.add(Verdict::Environment, why);
-        }
-        results
-    }
-}
-
-fn step_summary() -> Option<PathBuf> {
-    std::env::var_os("GITHUB_STEP_SUMMARY").map(PathBuf::from)
-}
-
-/// Whether the loss that showed first began before a restart and showed after it. A loss that had shown before the restart has
-/// another cause. Each of `losses` has the start times of a finding's first and last operation.
-fn first_loss_spans(losses: impl Iterator<Item = (u64, u64)>, restart_ns: u64) -> bool {
-    let first_loss = losses.min_by_key(|(_, last)| *last);
-    first_loss.is_some_and(|(first, last)| first < restart_ns && restart_ns < last)
 }
 
 #[cfg(test)]
 mod tests {
-    use super::first_loss_spans;
-
-    #[test]
-    fn a_restart_is_blamed_only_for_the_first_loss() {
-        let is_blamed = |losses: &[(u64, u64)]| first_loss_spans(losses.iter().copied(), 5);
-        assert!(is_blamed(&[(6, 9), (4, 7)]));
-        assert!(!is_blamed(&[(4, 7), (1, 2)]));
-        assert!(!is_blamed(&[(6, 9)]));
-        assert!(!is_blamed(&[]));
-    }
-
     #[test]
     fn results_know_the_nemesis_words_for_a_fault_that_was_not_reached() {
         assert_eq!(growler_results::plan::NOT_REACHED, growler_nemesis::NOT_REACHED);

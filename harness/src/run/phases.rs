@@ -22,6 +22,7 @@ use growler_checker::history::Event;
 use growler_nemesis::fault::properties::Property;
 use growler_results::files::phase_kind::PhaseKind;
 use growler_results::test_file::{Pacing, StoppedEarly};
+use growler_results::verdict::Reason;
 use growler_results::verdict::node_events::{NodeEvent, Time};
 use growler_workloads::descriptor::TableKind;
 use growler_workloads::registry::table_kind;
@@ -193,8 +194,8 @@ impl Run {
     async fn stop_load(&mut self, mut tasks: Tasks) {
         tasks.control.tell_workers(Mode::Stop);
         self.join(&mut tasks.workers).await;
-        self.notes.long_lags = tasks.load.long_lags();
-        self.notes.typed.extend(tasks.load.missing_races());
+        self.course.long_lags = tasks.load.long_lags();
+        self.test.notes.extend(tasks.load.missing_races());
         self.note_marks(tasks.marks);
         tasks.display.abort();
         self.finish_control(tasks.control).await;
@@ -203,9 +204,9 @@ impl Run {
     /// Stops the online monitor, and notes what it found.
     async fn finish_control(&mut self, control: Control) {
         let watched = control.finish().await;
-        self.notes.alarm = self.notes.alarm.take().or(watched.alarm);
-        self.notes.warnings.extend(watched.warning);
-        self.notes.internal.extend(watched.defect);
+        self.course.alarm = self.course.alarm.take().or(watched.alarm);
+        self.test.notes.extend(watched.warning.into_iter().map(Note::remark));
+        self.reasons.extend(watched.defect.into_iter().map(Reason::internal));
     }
 
     /// Runs the final reads. `alarmed` means that `--fail-fast` has found a violation, which shortens their time limit.
@@ -236,7 +237,7 @@ impl Run {
         }
 
         self.note_catch_up(lagging, began);
-        self.test.typed_notes.extend(load.blind_spots());
+        self.test.notes.extend(load.blind_spots());
         self.node_log.append(NodeEvent::FinalReads { from: Time::from_ns(began), until: self.clock.now() });
         self.end_phase(PhaseKind::FinalReads, began);
     }
@@ -282,16 +283,16 @@ impl Run {
                 return Break(EndReason::Panicked);
             }
             if let Some(failure) = self.recorder.failure() {
-                self.notes.environment.push(failure.to_string());
+                self.reasons.push(Reason::environment(failure.to_string()));
                 return Break(EndReason::Environment);
             }
             if let Some(shortage) = scene.system.shortage() {
-                self.notes.environment.push(shortage.clone());
+                self.reasons.push(Reason::environment(shortage.clone()));
                 self.node_log.append(shortage_event(None, self.clock.now(), shortage));
                 return Break(EndReason::Environment);
             }
             if let Some(lapse) = scene.driver.lapse() {
-                self.notes.environment.push(lapse);
+                self.reasons.push(Reason::environment(lapse));
                 return Break(EndReason::Environment);
             }
             if let Some(reason) = self.dead_end(scene).map(str::to_owned) {
@@ -309,23 +310,23 @@ impl Run {
     /// Returns whether `--fail-fast` has raised its alarm. The first time, it also reports and records the early stop.
     fn heed(&mut self, control: &Control) -> bool {
         let Some(alarm) = control.alarm() else { return false };
-        if self.notes.alarm.is_none() {
+        if self.course.alarm.is_none() {
             let reason = alarm.reason();
             self.progress
                 .say(&format!("{reason}: the run is stopped early, and the whole history will be checked"));
             self.test.timings.stopped_early = Some(StoppedEarly { at_ns: self.clock.now_ns(), reason });
-            self.notes.alarm = Some(alarm);
+            self.course.alarm = Some(alarm);
         }
         true
     }
 
     /// Prints that a cap has ended the load, and records the early stop. Later calls do nothing.
     fn note_cap(&mut self, cap: CapReached) {
-        if self.notes.cap.is_none() {
+        if self.course.cap.is_none() {
             self.progress.say(&format!("{cap}: the load ends here"));
             let at_ns = self.clock.now_ns();
             self.test.timings.stopped_early = Some(StoppedEarly { at_ns, reason: cap.to_string() });
-            self.notes.cap = Some(cap);
+            self.course.cap = Some(cap);
         }
     }
 
@@ -345,7 +346,9 @@ impl Run {
             return;
         }
         let unfinished = |node| format!("the membership change of {node} did not finish: see plan.json");
-        self.notes.warnings.extend(roster.with(&[Joining, Leaving]).into_iter().map(unfinished));
+        self.test
+            .notes
+            .extend(roster.with(&[Joining, Leaving]).into_iter().map(unfinished).map(Note::remark));
         self.test.placement = tokio::select! {
             placement = super::placement::settled(&*cluster, roster, self.spec.recovery) => Some(placement),
             () = self.interrupt.wait() => None,
@@ -364,7 +367,7 @@ impl Run {
                 probes.nodes[*node]
             )
         };
-        self.notes.warnings.extend(lost.iter().map(note));
+        self.test.notes.extend(lost.iter().map(note).map(Note::remark));
     }
 
     /// Waits until the workers have made their final reads, the user interrupts, or `limit` has passed, which adds a warning.
@@ -373,7 +376,7 @@ impl Run {
             () = drain(workers) => (),
             () = self.interrupt.wait() => (),
             taken = load.exceeds(limit) => {
-                self.notes.warnings.push(format!("final reads did not finish within {}s", taken.as_secs()));
+                self.test.notes.push(Note::remark(format!("final reads did not finish within {}s", taken.as_secs())));
             }
         }
     }
@@ -384,8 +387,8 @@ impl Run {
         let waited = Duration::from_nanos(self.clock.now_ns() - began_ns);
         if let Some(what) = lagging.filter(|_| waited >= NOTABLE_WAIT) {
             let seconds = waited.as_secs();
-            self.notes
-                .typed
+            self.test
+                .notes
                 .push(Note::new(NoteKind::Detail, format!("waited {seconds} s for {what} to catch up")));
         }
     }

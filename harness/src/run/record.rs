@@ -15,7 +15,7 @@ use growler_results::files::phase_kind::PhaseKind;
 use growler_results::test_file::TestFile;
 use growler_results::verdict::node_events::Time;
 use growler_results::verdict::nodes::{NodeVerdict, judge_nodes};
-use growler_results::verdict::{Cut, RunEnd};
+use growler_results::verdict::{Cut, Reason, RunEnd, Verdict};
 use growler_results::visible::without_secrets;
 use serde::{Deserialize, Serialize};
 
@@ -23,8 +23,9 @@ use super::fail_fast::Alarm;
 use super::faults::disruptions::FaultRecord;
 use super::load::readers;
 use super::recording::stops;
-use super::{Notes, Run, power_losses, reach};
+use super::{Run, power_losses, reach};
 use crate::clock::nanoseconds;
+use crate::interrupt::Interrupt;
 use crate::spec::{ClusterFile, TestSpec, missing_crash_points};
 use crate::target::OwnCluster;
 
@@ -72,85 +73,88 @@ impl Run {
     /// an environment error.
     pub(super) fn close_files(&mut self) -> bool {
         let mut errors = Vec::from_iter(self.recorder.finish().err().map(|e| e.to_string()));
-        if let Some(Plan { seed, faults }) = self.notes.plan.clone() {
-            let ScenarioReport { scenarios, sites, goals, topology, .. } = self.notes.scenarios.clone();
+        if let Some(Plan { seed, faults }) = self.course.plan.clone() {
+            let ScenarioReport { scenarios, sites, goals, topology, .. } = self.course.scenarios.clone();
             let plan = &StoredPlan { seed, faults, scenarios, sites, goals, topology };
             errors
                 .extend(self.folder.write_json(&self.folder.plan_json(), plan).err().map(|e| e.to_string()));
         }
 
         let is_whole = errors.is_empty();
-        self.notes.environment.extend(errors);
+        self.reasons.extend(errors.into_iter().map(Reason::environment));
         is_whole
     }
 
-    /// Builds the run's record from `self.test`, which it leaves empty, the notes, and an evaluation of the node log. It also
+    /// Builds the run's record from `self.test`, which it leaves empty, its reasons, and an evaluation of the node log. It also
     /// stops a custom workload's process for proposing arguments.
     pub(super) fn take_record(&mut self) -> Record {
-        self.notes.internal.extend(crate::panics::seen());
-        self.notes.environment.extend(self.custom.as_ref().and_then(|custom| custom.finish()));
-        self.notes.warnings.extend(self.node_log.note());
-        self.notes.typed.extend(stops::note(self.clock));
+        self.reasons.extend(crate::panics::seen().into_iter().map(Reason::internal));
+        self.reasons.extend(
+            self.custom.as_ref().and_then(|custom| custom.finish()).into_iter().map(Reason::environment),
+        );
+        self.test.notes.extend(self.node_log.note().into_iter().map(Note::remark));
+        self.test.notes.extend(stops::note(self.clock));
 
         self.note_disruptions();
 
         let nodes = self.node_log.read(judge_nodes);
         let load = self.load_record(&nodes);
         let end = self.end(&nodes);
-        if let Some(plan) = &self.notes.plan {
-            self.notes.typed.extend(self.node_log.read(|log| power_losses::before_outage(plan, log, &nodes)));
+        if let Some(plan) = &self.course.plan {
+            self.test.notes.extend(self.node_log.read(|log| power_losses::before_outage(plan, log, &nodes)));
         }
 
         let mut test = std::mem::take(&mut self.test);
         test.timings.recoveries = self.node_log.read(recoveries);
         test.service = Some(nodes.service);
-        test.typed_notes = all_notes(&self.notes, nodes.notes, &self.spec);
+        test.notes.sort_by_key(|note| note.kind == NoteKind::Remark);
+        test.notes.extend(nodes.notes);
+        test.notes.extend(closing_notes(self.course.plan.as_ref(), &self.spec));
         Record { test, end, load }
     }
 
     fn note_disruptions(&mut self) {
-        let Some((plan, main)) = self.notes.plan.as_ref().zip(PhaseKind::Main.find(&self.test.timings))
+        let Some((plan, main)) = self.course.plan.as_ref().zip(PhaseKind::Main.find(&self.test.timings))
         else {
             return;
         };
         let main_start = Time::from_ns(main.start_ns);
-        let is_cut_short = self.notes.alarm.is_some() || self.notes.interrupted.is_some();
+        let is_cut_short = self.course.alarm.is_some() || self.course.interrupted.is_some();
         self.node_log.read(|log| {
             let record = FaultRecord {
                 spec: &self.spec,
                 plan,
-                scenarios: &self.notes.scenarios,
+                scenarios: &self.course.scenarios,
                 log,
                 main_start,
                 is_cut_short,
             };
             self.test.disruptions = record.disruptions();
-            self.notes.first_full_restart_ns = record.full_restarts().first().copied();
-            self.notes.typed.extend(record.notes());
+            self.course.first_full_restart_ns = record.full_restarts().first().copied();
+            self.test.notes.extend(record.notes());
         });
     }
 
     fn end(&self, nodes: &NodeVerdict) -> RunEnd {
-        let mut environment = Vec::new();
-        for why in self.notes.environment.iter().chain(&nodes.environment) {
+        let mut reasons = Vec::new();
+        for mut reason in
+            self.reasons.iter().cloned().chain(nodes.environment.iter().map(Reason::environment))
+        {
             // Only an external client's endpoint may hold a password, and messages about the target quote it.
-            let why = if self.spec.client.is_some() { without_secrets(why) } else { why.clone() };
-            if !environment.contains(&why) {
-                environment.push(why);
+            if self.spec.client.is_some() && reason.verdict == Verdict::Environment {
+                reason.text = without_secrets(&reason.text);
+            }
+            if !reasons.contains(&reason) {
+                reasons.push(reason);
             }
         }
+        reasons
+            .extend(self.course.interrupted.as_ref().map(|phase| interrupted_during(phase, &self.interrupt)));
 
         RunEnd {
             not_recovered: nodes.service.not_recovered(),
             crashed: nodes.crashes.clone(),
-            usage: self.notes.usage.clone(),
-            environment,
-            interrupted: self
-                .notes
-                .interrupted
-                .as_ref()
-                .map(|phase| interrupted_during(phase, self.interrupt.why())),
-            internal: self.notes.internal.clone(),
+            reasons,
             ..RunEnd::default()
         }
     }
@@ -161,23 +165,23 @@ impl Run {
         LoadRecord {
             functions: self.driver.iter().flat_map(|driver| driver.functions()).map(str::to_owned).collect(),
             faults: spec.faults.kinds.clone(),
-            plan: self.notes.plan.clone(),
-            long_lags: self.notes.long_lags.clone(),
-            first_full_restart_ns: self.notes.first_full_restart_ns,
+            plan: self.course.plan.clone(),
+            long_lags: self.course.long_lags.clone(),
+            first_full_restart_ns: self.course.first_full_restart_ns,
             min_ok: spec.min_ok(),
             races: spec.load.concurrency > 1 && self.driver.as_ref().is_some_and(|driver| driver.races()),
             has_rate: spec.load.rate.is_some(),
             has_readers: readers::clients(spec) > 0 && !spec.hides_nodes(),
             must_serve_final_reads: nodes.must_serve_final_reads && spec.client.is_none() && had_time,
             cut: self.cut(),
-            alarm: self.notes.alarm.clone(),
+            alarm: self.course.alarm.clone(),
             elapsed: self.clock.elapsed(),
         }
     }
 
     /// Which spending cap ended the load, and after how much of the planned time. `None` if none did.
     fn cut(&self) -> Option<Cut> {
-        let cap = self.notes.cap?;
+        let cap = self.course.cap?;
         let timings = &self.test.timings;
         let began = PhaseKind::WarmUp.find(timings)?.start_ns;
         Some(Cut {
@@ -188,21 +192,19 @@ impl Run {
     }
 }
 
-fn all_notes(notes: &Notes, of_nodes: Vec<Note>, spec: &TestSpec) -> Vec<Note> {
-    let mut all = notes.typed.clone();
-    all.extend(notes.warnings.iter().map(Note::remark));
-    all.extend(of_nodes);
-    all.extend(untested(spec).into_iter().map(|text| Note::new(NoteKind::NotReached, text)));
+/// The notes that follow from the options and the faults.
+fn closing_notes(plan: Option<&Plan>, spec: &TestSpec) -> Vec<Note> {
+    let mut all =
+        Vec::from_iter(untested(spec).into_iter().map(|text| Note::new(NoteKind::NotReached, text)));
     all.extend(assumptions(spec).into_iter().map(Note::remark));
-    all.extend(notes.plan.as_ref().and_then(power_losses::note));
-    all.extend(
-        notes.plan.iter().filter(|_| spec.target.cluster().is_some()).flat_map(OwnCluster::link_notes),
-    );
+    all.extend(plan.and_then(power_losses::note));
+    all.extend(plan.into_iter().filter(|_| spec.target.cluster().is_some()).flat_map(OwnCluster::link_notes));
     all
 }
 
-pub(super) fn interrupted_during(phase: &str, why: Option<&str>) -> String {
-    format!("interrupted during {phase}{}", why.map(|why| format!(": {why}")).unwrap_or_default())
+pub(super) fn interrupted_during(phase: &str, interrupt: &Interrupt) -> Reason {
+    let why = interrupt.why().map(|why| format!(": {why}")).unwrap_or_default();
+    Reason::new(Verdict::Interrupted, format!("interrupted during {phase}{why}"))
 }
 
 /// Notes on what the user may believe that the run tested, although it did not: crash points, scenarios, and network faults

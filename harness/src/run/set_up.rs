@@ -6,7 +6,9 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use anyhow::Context;
+use growler_checker::finding::Note;
 use growler_results::files::phase_kind::PhaseKind;
+use growler_results::verdict::Reason;
 use growler_results::verdict::node_events::{NodeEvent, Period, ProbeRequest, Time};
 
 use super::Run;
@@ -32,15 +34,15 @@ impl Run {
             let has_logs = self.spec.target.endpoints().is_none();
             let times = has_logs.then(|| LogTimes::start(&logs, &nodes, self.clock));
             self.run_system(logs).await;
-            return self.notes.warnings.extend(times.into_iter().flat_map(LogTimes::stop));
+            return self.test.notes.extend(times.into_iter().flat_map(LogTimes::stop).map(Note::remark));
         }
         match LiveLogs::create(self.connector.clone()) {
             Ok(live) => {
                 let copying = live.copy_to(&logs, &nodes, self.clock);
                 self.run_system(live.path()).await;
-                self.notes.warnings.extend(copying.stop());
+                self.test.notes.extend(copying.stop().into_iter().map(Note::remark));
             }
-            Err(e) => self.notes.environment.push(format!("{e:#}")),
+            Err(e) => self.reasons.push(Reason::environment(format!("{e:#}"))),
         }
     }
 
@@ -55,11 +57,13 @@ impl Run {
         };
         let system = match system {
             Ok(system) => system,
-            Err(e) => return self.notes.environment.push(format!("{e:#}")),
+            Err(e) => return self.reasons.push(Reason::environment(format!("{e:#}"))),
         };
         self.use_system(&system, began).await;
-        self.notes.warnings.extend(system.own_cluster().into_iter().flat_map(OwnCluster::spared));
-        self.notes.environment.extend(system.shut_down().await);
+        self.test
+            .notes
+            .extend(system.own_cluster().into_iter().flat_map(OwnCluster::spared).map(Note::remark));
+        self.reasons.extend(system.shut_down().await.into_iter().map(Reason::environment));
     }
 
     /// Runs the workload, from set-up to tear-down, against a system that is up, and records its nodes' leaders, exits and
@@ -76,23 +80,27 @@ impl Run {
         );
         let cpu = CpuSampler::start(system, self.clock);
         if let Err(e) = self.with_driver(system, began, cpu.as_ref()).await {
-            self.notes.environment.push(format!("{e:#}"));
+            self.reasons.push(Reason::environment(format!("{e:#}")));
         }
         self.test.outside_cpu = cpu.and_then(CpuSampler::stop);
         self.node_log
             .extend(self.test.outside_cpu.iter().flat_map(|cpu| &cpu.busy).copied().map(NodeEvent::Busy));
-        self.notes.warnings.extend(leaders.stop().await);
-        self.notes.warnings.extend(system.own_cluster().into_iter().flat_map(OwnCluster::take_proof_notes));
+        self.test.notes.extend(leaders.stop().await.into_iter().map(Note::remark));
+        self.test.notes.extend(
+            system.own_cluster().into_iter().flat_map(OwnCluster::take_proof_notes).map(Note::remark),
+        );
 
         // The load has already checked for resource shortages until its end.
         let load_end = PhaseKind::Main.find(&self.test.timings).map_or(0, |phase| phase.end_ns);
         self.node_log.extend(system.shortages(self.clock, Time::from_ns(load_end)));
         self.node_log.extend(system.take_events(self.clock, &self.interrupt).await);
-        self.notes.warnings.extend(system.own_cluster().into_iter().flat_map(OwnCluster::take_early_ends));
-        self.notes.typed.extend(system.own_cluster().into_iter().flat_map(OwnCluster::take_cgroup_notes));
+        self.test
+            .notes
+            .extend(system.own_cluster().into_iter().flat_map(OwnCluster::take_early_ends).map(Note::remark));
+        self.test.notes.extend(system.own_cluster().into_iter().flat_map(OwnCluster::take_cgroup_notes));
         if let Some(logs) = system.own_cluster().map(OwnCluster::take_log_health) {
-            self.notes.environment.extend(logs.error);
-            self.notes.typed.extend(logs.notes);
+            self.reasons.extend(logs.error.into_iter().map(Reason::environment));
+            self.test.notes.extend(logs.notes);
         }
     }
 
@@ -116,19 +124,19 @@ impl Run {
         let driver: Arc<dyn Driver> = Arc::from(driver);
         self.driver = Some(driver.clone());
         match prepared {
-            Some(Err(SetUpFailure::Usage(why))) => self.notes.usage.push(why),
+            Some(Err(SetUpFailure::Usage(why))) => self.reasons.push(Reason::usage(why)),
             Some(Err(SetUpFailure::Limited(limitation, why))) => {
                 self.test.limitation = Some(limitation);
-                self.notes.usage.push(why);
+                self.reasons.push(Reason::usage(why));
             }
             Some(Err(SetUpFailure::Environment(why))) => {
                 let why = self.with_advice_if_gone(system, why).await;
-                self.notes.environment.push(why);
+                self.reasons.push(Reason::environment(why));
             }
             Some(Ok(Prepared { keys, services, before, notes, features })) if !self.interrupt.requested() => {
                 let health = self.health_checks(system, &driver, &roster, services).await;
                 self.end_phase(PhaseKind::SetUp, began);
-                self.notes.typed.extend(notes);
+                self.test.notes.extend(notes);
                 self.test.features = features;
                 let probes = Probes {
                     driver: Arc::clone(&driver),
@@ -149,7 +157,7 @@ impl Run {
                 };
                 let scene = Scene { system, driver: &driver, probes: &probes, before };
                 if let Err(e) = self.load_along_route(&scene).await {
-                    self.notes.environment.push(format!("{e:#}"));
+                    self.reasons.push(Reason::environment(format!("{e:#}")));
                 }
                 self.note_client_trouble(&*driver);
             }
@@ -158,8 +166,8 @@ impl Run {
         let detail = if self.spec.client.is_some() { "stopping clients" } else { "removing tables" };
         let began = self.begin_phase(PhaseKind::TearDown, detail);
         driver.avoid(&members::absent(&roster, &system.nodes()));
-        self.notes.typed.extend(driver.tear_down().await);
-        self.notes.spent = driver.spent();
+        self.test.notes.extend(driver.tear_down().await);
+        self.course.spent = driver.spent();
         self.end_phase(PhaseKind::TearDown, began);
         Ok(())
     }
@@ -191,8 +199,10 @@ impl Run {
                 self.spec.workload = model.description;
                 (self.custom, self.spec.external_model) = (Some(custom), Some(model));
             }
-            Err(SetUpFailure::Usage(why) | SetUpFailure::Limited(_, why)) => self.notes.usage.push(why),
-            Err(SetUpFailure::Environment(why)) => self.notes.environment.push(why),
+            Err(SetUpFailure::Usage(why) | SetUpFailure::Limited(_, why)) => {
+                self.reasons.push(Reason::usage(why))
+            }
+            Err(SetUpFailure::Environment(why)) => self.reasons.push(Reason::environment(why)),
         }
         Ok(self.custom.is_some())
     }
@@ -210,7 +220,7 @@ impl Run {
 
     /// Records failures of the run's own clients, so that the system is not blamed for the probes that these made it miss.
     fn note_client_trouble(&mut self, driver: &dyn Driver) {
-        self.notes.environment.extend(driver.lapse());
+        self.reasons.extend(driver.lapse().into_iter().map(Reason::environment));
 
         for round in self.node_log.missed_rounds() {
             // Health probes log such failures themselves.

@@ -9,8 +9,10 @@ mod checking;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use growler_checker::finding::Note;
 use growler_nemesis::fault::properties::Property;
 use growler_results::files::phase_kind::PhaseKind;
+use growler_results::verdict::Reason;
 use growler_results::verdict::node_events::Time;
 
 pub(crate) use checking::{Unchecked, check_window};
@@ -115,10 +117,10 @@ impl Session {
         let copying = self.logs.as_ref().map(|logs| logs.copy_to(&kept, &nodes, run.clock));
         let began = run.begin_phase(PhaseKind::SetUp, "");
         run.use_system(&self.system, began).await;
-        run.notes.warnings.extend(copying.into_iter().flat_map(Copying::stop));
+        run.test.notes.extend(copying.into_iter().flat_map(Copying::stop).map(Note::remark));
         let (health, ended) = (&self.tenancy.health, Instant::now());
         // Wait to see if the last failures become an outage. Under faults, or after a violation, that cannot change the verdict.
-        let matters = self.spec.faults.kinds.is_empty() && run.notes.alarm.is_none();
+        let matters = self.spec.faults.kinds.is_empty() && run.course.alarm.is_none();
         while matters
             && health.is_undecided()
             && ended.elapsed() < DECISION_WAIT
@@ -128,7 +130,8 @@ impl Session {
         }
         run.test.outages = health.end_window(run.clock, Instant::now());
         let had_outage = !run.test.outages.is_empty();
-        run.notes.environment.splice(0..0, run.test.outages.iter().map(|outage| outage.explanation.clone()));
+        run.reasons
+            .splice(0..0, run.test.outages.iter().map(|outage| Reason::environment(&outage.explanation)));
         Ok(Unchecked::of(run, had_outage))
     }
 

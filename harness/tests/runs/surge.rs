@@ -1,12 +1,12 @@
 //! The return of goodput after surges, and the figures of `noisy-neighbour`, on simulated runs and a real one.
 #![allow(clippy::unwrap_used, reason = "a test may panic")]
 
-use growler_checker::anomaly::admits;
 use growler_checker::history::{Event, EventType, Number, Process, pair};
+use growler_results::judge::{Checked, judge_findings};
 use growler_results::objective::{Assessment, Objective, Status};
 use growler_results::plan::PlanFile;
 use growler_results::verdict::{Expectations, OpCounts};
-use growler_results::{Judgement, Results, TestFile, Verdict};
+use growler_results::{RecordedRun, Results, TestFile, Verdict};
 use serde_json::{Value, json};
 
 use crate::support::store::Store;
@@ -83,18 +83,17 @@ impl Simulation {
         let test: TestFile = serde_json::from_value(self.test).unwrap();
         let plan: PlanFile = serde_json::from_value(json!({"faults": self.faults})).unwrap();
         let objectives: Vec<Objective> = objectives.iter().map(|text| text.parse().unwrap()).collect();
-        let end = test.end.clone().unwrap_or_default();
+        let end = test.end.clone().unwrap_or_default().into();
         let assessment =
             Assessment::new(&objectives, &pair(&events).unwrap(), Some((&test, &end)), Some(&plan));
-        assessment.results(
-            &Judgement {
-                stats: OpCounts::of(&events),
-                run: test.end.clone(),
-                expectations,
-                ..Judgement::default()
-            },
-            &admits,
-        )
+        let checked = Checked {
+            outcomes: OpCounts::of(&events).into(),
+            assessment,
+            expectations,
+            ..Checked::default()
+        };
+        let run = test.end.is_some().then(|| RecordedRun { test, end, ..RecordedRun::default() });
+        judge_findings(&checked, run.as_ref()).results(run.as_ref())
     }
 
     #[track_caller]

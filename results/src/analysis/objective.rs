@@ -18,8 +18,9 @@ use std::str::FromStr;
 use growler_checker::finding::Note;
 use growler_checker::finding::facts::run::RunFacts;
 use growler_checker::history::Operation;
+use growler_checker::verdict::Report;
 
-use self::goodput::add_goodput;
+use self::goodput::{add_goodput, undecided_goodput};
 use self::observations::{Beyond, Observations};
 use crate::analysis::performance::{
     Interference, SurgeOutcome, failed_requests, measure_all, surge_outcomes,
@@ -28,30 +29,29 @@ use crate::files::test_file::TestFile;
 use crate::history::long::Operations;
 use crate::plan::PlanFile;
 use crate::text::words::{count, counted, duration};
+use crate::verdict::errors::ErrorCounts;
 pub use crate::verdict::figures::{CHECK, Evaluation, Status, WindowCounts};
 use crate::verdict::figures::{
     Figure, Measurement, Metric, NEIGHBOUR_GROUPS, Performance, QUIET, SAMPLES_MIN, SURVIVOR, Scope, Unit,
 };
-use crate::verdict::service::Doubt;
-use crate::verdict::{FailedRequests, Results, RunEnd, Verdict, VerdictInput, run_finding, run_report};
+use crate::verdict::findings::{run_finding, run_report};
+use crate::verdict::{Expectations, FailedRequests, RunEnd, Verdict};
 pub use growler_checker::anomaly::SLO_MISSED;
 
 /// The performance of a run, and its result for each objective.
 #[derive(Debug, Clone, Default)]
 pub struct Assessment {
     performance: Option<Performance>,
-    evaluations: Vec<Evaluation>,
+    pub(crate) evaluations: Vec<Evaluation>,
     surge_outcomes: Vec<SurgeOutcome>,
     notes: Vec<String>,
-    failed_requests: Option<FailedRequests>,
+    pub(crate) failed_requests: Option<FailedRequests>,
     /// Whether it is a window of a watch, which need not decide its objectives.
     is_window: bool,
     /// Whether an objective was missed because requests failed, and not because they were slow.
-    has_missed_by_failures: bool,
-    /// The run's `test.json`, kept for [`Assessment::results`], whose input lacks it.
-    pub(crate) test: Option<TestFile>,
+    pub(crate) has_missed_by_failures: bool,
     /// If the machine was busy, the assessment that would result if that excused nothing.
-    unexcused: Option<Box<Self>>,
+    pub(crate) unexcused: Option<Box<Self>>,
 }
 
 impl Assessment {
@@ -75,10 +75,8 @@ impl Assessment {
         let test = run.map(|(test, _)| test);
         let performance = measure_all(operations, test, plan);
         // An unreachable endpoint or a full disk must not count as a slow system.
-        let is_broken = run.is_some_and(|(_, end)| {
-            end.interrupted.is_some() || !end.environment.is_empty() || !end.usage.is_empty()
-        });
-        let is_interrupted = run.is_some_and(|(_, end)| end.interrupted.is_some());
+        let is_broken = run.is_some_and(|(_, end)| end.is_cut_short());
+        let is_interrupted = run.is_some_and(|(_, end)| end.has(Verdict::Interrupted));
         let seen = Observations {
             operations,
             test,
@@ -95,7 +93,7 @@ impl Assessment {
             let seen = Observations { test: Some(&quiet), ..seen };
             Box::new(Self::judge(objectives, &seen, failed_requests.clone()))
         });
-        Self { unexcused, test: test.cloned(), ..Self::judge(objectives, &seen, failed_requests) }
+        Self { unexcused, ..Self::judge(objectives, &seen, failed_requests) }
     }
 
     /// Evaluates the objectives and surges of a measured run. A miss that a busy machine can explain becomes undecided.
@@ -141,7 +139,6 @@ impl Assessment {
             failed_requests,
             is_window,
             has_missed_by_failures,
-            test: None,
             unexcused: None,
         }
     }
@@ -152,74 +149,52 @@ impl Assessment {
         self.performance.as_ref()
     }
 
-    /// Decides the verdict from `input` and two more checks: the objectives, and goodput after surges. An undecided result or too
-    /// many failed requests prevent a pass. A run that is vacuous only because a busy machine made a miss undecided passes if it
-    /// would pass with that miss. `admits(parent, child)` says whether allowing the anomaly `parent` also allows `child`.
-    #[must_use]
-    pub fn decide(&self, input: VerdictInput, admits: &dyn Fn(&str, &str) -> bool) -> Results {
-        let Some(unexcused) = &self.unexcused else { return self.verdict(input, admits) };
-        let mut results = self.verdict(input.clone(), admits);
-        if results.verdict != Verdict::Vacuous {
-            return results;
+    /// Adds two checks to `evaluation`, with their notes: the objectives, and goodput after surges. `errors` are those of the
+    /// requests that were not served.
+    pub(crate) fn add_to(
+        &self,
+        evaluation: &mut growler_checker::Evaluation,
+        expectations: &Expectations,
+        errors: &ErrorCounts,
+    ) {
+        if !self.evaluations.is_empty() {
+            evaluation.add_report(CHECK, self.report());
+            evaluation.remarks.extend(self.notes.iter().map(Note::remark));
         }
-
-        // The busy machine may be why the run is vacuous. Compare with the verdict that it would have had without that excuse.
-        let error = match &self.failed_requests {
-            Some(failed) => input.errors.named(&failed.error),
-            None => input.errors.most_frequent().filter(|_| unexcused.has_missed_by_failures),
-        };
-        let lasting = error.filter(|error| input.service().doubt(Some(error)) != Some(Doubt::Slowness));
-        let if_quiet = unexcused.verdict(input, admits);
-        match (if_quiet.verdict, lasting) {
-            // A busy machine must not spoil a pass, even one in which the miss is allowed or expected.
-            (Verdict::Pass, _) => return if_quiet,
-            (Verdict::Violation, Some(error)) => {
-                results.add(
-                    Verdict::Unknown,
-                    format!("the busy machine may not be the cause: {}", error.quotation()),
-                );
-            }
-            _ => (),
+        if !self.surge_outcomes.is_empty() {
+            add_goodput(evaluation, &self.surge_outcomes);
         }
-        results
+        let many = self.failed_requests.as_ref().filter(|_| self.too_many_failed(expectations).is_none());
+        evaluation.remarks.extend(many.map(|failed| Note::remark(failed.quoting(errors))));
     }
 
-    fn verdict(&self, mut input: VerdictInput, admits: &dyn Fn(&str, &str) -> bool) -> Results {
-        if !self.evaluations.is_empty() {
-            self.add_to(&mut input);
-        }
-        let undecided =
-            if self.surge_outcomes.is_empty() { None } else { add_goodput(&mut input, &self.surge_outcomes) };
+    /// Why the figures make the run vacuous: too many requests failed, or the goodput or an objective is undecided.
+    pub(crate) fn gaps(
+        &self,
+        expectations: &Expectations,
+        errors: &ErrorCounts,
+    ) -> impl Iterator<Item = String> {
+        let failed = self.too_many_failed(expectations).map(|failed| failed.quoting(errors));
+        let goodput = undecided_goodput(&self.surge_outcomes)
+            .map(|why| format!("the check goodput is undecided: {why}"));
+        let objectives = self.with_status(Status::Undecided).filter(|_| !self.is_window).map(|undecided| {
+            format!("the objective {} is undecided: {}", undecided.objective, undecided.explanation)
+        });
+        failed.into_iter().chain(goodput).chain(objectives)
+    }
+
+    fn too_many_failed(&self, expectations: &Expectations) -> Option<&FailedRequests> {
         // An anomaly that is expected, or a metastable failure that is allowed, may well make requests fail.
         let is_metastable = |outcome: &SurgeOutcome| matches!(outcome, SurgeOutcome::Metastable(..));
-        let are_explained =
-            !input.expectations.expect.is_empty() || self.surge_outcomes.iter().any(is_metastable);
-        let too_many =
-            self.failed_requests.as_ref().filter(|failed| failed.prevent_a_pass() && !are_explained);
-        let many = self.failed_requests.as_ref().filter(|_| too_many.is_none());
-        input.evaluation.remarks.extend(many.map(|failed| Note::remark(failed.quoting(&input.errors))));
-        input.inconclusive.extend(too_many.map(|failed| failed.quoting(&input.errors)));
-        if let Some(why) = undecided {
-            input.inconclusive.push(format!("the check goodput is undecided: {why}"));
-        }
-        for Evaluation { objective, explanation, .. } in
-            self.with_status(Status::Undecided).filter(|_| !self.is_window)
-        {
-            input.inconclusive.push(format!("the objective {objective} is undecided: {explanation}"));
-        }
-
-        let mut results = Results::decide(&input, admits);
-        results.failed_requests.clone_from(&self.failed_requests);
-        results.performance.clone_from(&self.performance);
-        results.objectives.clone_from(&self.evaluations);
-        results
+        let are_explained = !expectations.expect.is_empty() || self.surge_outcomes.iter().any(is_metastable);
+        self.failed_requests.as_ref().filter(|failed| failed.prevent_a_pass() && !are_explained)
     }
 
     fn with_status(&self, status: Status) -> impl Iterator<Item = &Evaluation> {
         self.evaluations.iter().filter(move |evaluation| evaluation.status == status)
     }
 
-    fn add_to(&self, input: &mut VerdictInput) {
+    fn report(&self) -> Report {
         let mut check = run_report(self.with_status(Status::Missed).map(|missed| {
             let measured = missed.measured.as_ref();
             let facts = RunFacts::ObjectiveMissed {
@@ -232,8 +207,7 @@ impl Assessment {
         if check.findings.is_empty() && self.with_status(Status::Undecided).next().is_some() {
             check.unchecked = Some("an objective is undecided".to_owned());
         }
-        input.add_check(CHECK, check);
-        input.evaluation.remarks.extend(self.notes.iter().map(Note::remark));
+        check
     }
 }
 

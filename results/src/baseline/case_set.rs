@@ -95,3 +95,9 @@ fn alternatives(part: &str) -> Result<Vec<&str>, &'static str> {
     }
     Ok(names)
 }
+
+/// Whether a value of `--case` is a pattern (it contains `*` or `{`), and not the id of one case.
+#[must_use]
+pub fn is_pattern(text: &str) -> bool {
+    text.contains(['*', '{'])
+}

@@ -9,12 +9,12 @@ use growler_checker::dynamodb::unmerged_findings;
 use growler_checker::evaluation::Plan;
 use growler_checker::evaluation::details::forget_expectation;
 use growler_checker::finding::facts::isolation::IsolationFacts;
-use growler_checker::finding::{Facts, Finding, Note, NoteKind};
+use growler_checker::finding::{Facts, Finding};
 use growler_checker::history::{Event, History};
-use growler_checker::verdict::{NOT_TESTED, Validity};
+use growler_checker::verdict::Validity;
 
 use crate::files::test_file::TestFile;
-use crate::verdict::{Coverage, Results, RunEnd, Verdict};
+use crate::verdict::{Coverage, Reason, Results, RunEnd, Verdict};
 
 /// Repeats the checks for which `results` has anomalies, and returns their findings, which have facts. Stored findings that none
 /// of these matches are diagnosed again and appended. Empty if the events are not a valid history of the run's model.
@@ -80,18 +80,6 @@ pub(crate) fn matching<'f>(findings: &'f [Finding], check: &str, anomaly: &Anoma
     findings.iter().filter(has_proof).min_by_key(rank)
 }
 
-impl RunEnd {
-    /// Converts the run's notes, which earlier releases stored only as text, to typed notes. Those on what was not tested and on
-    /// unmonitored nodes are recognized by their wording, and all others become remarks.
-    pub(crate) fn released_notes(&self) -> impl Iterator<Item = Note> {
-        self.notes.iter().map(|text| match text.strip_prefix(NOT_TESTED) {
-            Some(rest) => Note::new(NoteKind::NotTested, rest),
-            None if text == Self::UNWATCHED => Note::new(NoteKind::NodesNotWatched, text),
-            None => Note::remark(text),
-        })
-    }
-}
-
 impl Results {
     /// Reconstructs how the run ended, for an older release whose `test.json` does not record that. It carries over the
     /// sensitivity, and with their reasons the verdicts that checking the history cannot reproduce: all but `pass`, `unknown`,
@@ -108,8 +96,8 @@ impl Results {
         let sentence = |verdict| {
             format!("the verdict recorded at the end of the run was {verdict}: {}", self.reasons.join("; "))
         };
-        let verdicts = before.map(|verdict| (verdict, sentence(verdict))).collect();
+        let verdicts = before.map(|verdict| Reason::after_load(verdict, sentence(verdict))).collect();
         let coverage = Coverage { sensitivity: self.sensitivity_details.clone(), ..Coverage::default() };
-        RunEnd { coverage, told: verdicts, ..RunEnd::default() }
+        RunEnd { coverage, reasons: verdicts, ..RunEnd::default() }
     }
 }

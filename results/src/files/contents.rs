@@ -10,7 +10,7 @@ use std::path::Path;
 use std::sync::OnceLock;
 
 use growler_checker::anomaly::Anomaly;
-use growler_checker::finding::{Facts, Finding, Note};
+use growler_checker::finding::{Facts, Finding};
 use growler_checker::history::{Event, History, Operation, PairError};
 use serde::de::DeserializeOwned;
 
@@ -343,7 +343,7 @@ pub(crate) fn results_of(run: &RunFolder) -> Result<Results, ReportError> {
 /// A history next to a `test.json` belongs to a run, whether it was named by its directory, by `latest`, by its file or by a
 /// link. An unreadable file is an error, not "no run": a run mistaken for a bare history would skip the checks of the run
 /// itself.
-#[derive(Debug)]
+#[derive(Debug, Clone, Default)]
 pub struct RecordedRun {
     /// Its directory, without symbolic links.
     pub folder: RunFolder,
@@ -354,16 +354,6 @@ pub struct RecordedRun {
 }
 
 impl RecordedRun {
-    /// The run's notes with their kinds. For an earlier release, which stored only their text, the kinds are inferred.
-    #[must_use]
-    pub fn notes(&self) -> Vec<Note> {
-        if self.test.typed_notes.is_empty() {
-            self.end.released_notes().collect()
-        } else {
-            self.test.typed_notes.clone()
-        }
-    }
-
     /// Reads the run that a history belongs to. `history` is the path of its file or of the run directory. `None` if there is no
     /// `test.json` beside it.
     ///
@@ -373,9 +363,12 @@ impl RecordedRun {
         let history = real(history);
         let folder = if history.is_dir() { &history } else { history.parent().unwrap_or(&history) };
         let folder = RunFolder::at(real(folder));
-        let Some(test) = folder.read_json::<TestFile>(&folder.test_json())? else { return Ok(None) };
+        let Some(mut test) = folder.read_json::<TestFile>(&folder.test_json())? else { return Ok(None) };
+        if let Some(end) = test.end.as_ref().filter(|_| test.notes.is_empty()) {
+            test.notes = end.inferred_notes();
+        }
         let end = match &test.end {
-            Some(end) => end.clone(),
+            Some(end) => end.clone().into(),
             None => folder
                 .read_json::<Results>(&folder.results_json())?
                 .map_or_else(RunEnd::unrecorded, |results| results.end()),

@@ -15,7 +15,7 @@ impl BusyTime {
 
 impl ServiceVerdict {
     /// The recovery probes that the run's system missed, and the circumstances that may excuse findings, as `test.json` stores
-    /// them. For a run of an earlier release, they are derived from `end` and the older fields.
+    /// them. If `service` is absent there, they are derived from `end` and the other fields.
     #[must_use]
     pub fn of(test: &TestFile, end: &RunEnd) -> Self {
         if let Some(stored) = &test.service {
@@ -23,7 +23,7 @@ impl ServiceVerdict {
         }
 
         let busy = BusyTime::of(test);
-        let mut service = Self::of_released(end, &busy);
+        let mut service = Self::of_misses(end, &busy);
         service.unhealed_ns = test.heal_failed.then_some(0);
         if let Some(phase) = PhaseKind::FinalReads.find(&test.timings) {
             service.has_busy_final_reads = busy.dominates(&(phase.start_ns..phase.end_ns));

@@ -43,7 +43,7 @@ const LATEST: &str = "latest";
 const START_FORMAT: &str = "%Y%m%dT%H%M%S.%3fZ";
 
 /// A run directory (`docs/reference/interface.md#run-directory`).
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct RunFolder {
     path: PathBuf,
 }

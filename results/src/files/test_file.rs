@@ -14,6 +14,7 @@ use growler_checker::verdict::features::FeatureSupport;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
+use super::end_file::EndFile;
 pub use super::outside_cpu::{BusyPeriod, OutsideCpu};
 use crate::baseline::Gate;
 use crate::history::requests::has_key_prefix;
@@ -24,7 +25,7 @@ use crate::text::secrets::redacted;
 use crate::verdict::figures::Metric;
 pub use crate::verdict::nodes::failovers::Disruptions;
 use crate::verdict::service::ServiceVerdict;
-use crate::verdict::{Expectations, FinalPlacement, Limitation, RunEnd};
+use crate::verdict::{Expectations, FinalPlacement, Limitation};
 
 /// `test.json`.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -73,7 +74,7 @@ pub struct TestFile {
     pub placement: Option<FinalPlacement>,
     /// How the run ended. Absent while it is running, or if growler was killed.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub end: Option<RunEnd>,
+    pub end: Option<EndFile>,
     /// What growler decided about the nodes' outages, for `growler check`. Its fields are internal.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[cfg_attr(feature = "schema", schemars(with = "Option<Map<String, Value>>"))]
@@ -82,8 +83,8 @@ pub struct TestFile {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub limitation: Option<Limitation>,
     /// The notes of `end`, each with its kind.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub typed_notes: Vec<Note>,
+    #[serde(rename = "typed_notes", skip_serializing_if = "Vec::is_empty")]
+    pub notes: Vec<Note>,
     /// Whether the server has each optional feature that the workload probed before its load.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub features: FeatureSupport,

@@ -7,7 +7,7 @@
 
 use std::time::Duration;
 
-use growler_checker::anomaly::{SLO_MISSED, admits};
+use growler_checker::anomaly::SLO_MISSED;
 use growler_checker::evaluation::is_violation;
 use growler_checker::verdict::{CheckResult, Validity};
 use quick_junit::{NonSuccessKind, Property, Report, TestCase, TestCaseStatus, TestSuite};
@@ -213,8 +213,8 @@ fn status(
     diagnostics: &[&Diagnostic],
 ) -> TestCaseStatus {
     let found = results.findings_of(name);
-    let forbidden = found.iter().filter(|finding| !expectations.permit_finding(finding, &admits));
-    let permits = |anomaly: &str| expectations.permit(anomaly, &admits);
+    let forbidden = found.iter().filter(|finding| !expectations.permit_finding(finding));
+    let permits = |anomaly: &str| expectations.permit(anomaly);
     let (proven, unproven): (Vec<_>, Vec<_>) = forbidden.partition(|finding| is_violation(finding, &permits));
     let findings = &finding_lines(diagnostics.iter().copied());
     match check.valid {
@@ -239,7 +239,7 @@ fn status(
 
 fn objective_status(evaluation: &Evaluation, expectations: &Expectations) -> TestCaseStatus {
     let (kind, name) = match evaluation.status {
-        Status::Missed if !expectations.permit(SLO_MISSED, &admits) => (NonSuccessKind::Failure, SLO_MISSED),
+        Status::Missed if !expectations.permit(SLO_MISSED) => (NonSuccessKind::Failure, SLO_MISSED),
         Status::Undecided => (NonSuccessKind::Error, Verdict::Vacuous.name()),
         Status::Met | Status::Missed => return TestCaseStatus::success(),
     };

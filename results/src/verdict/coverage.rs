@@ -106,7 +106,7 @@ impl Coverage {
     }
 
     /// A message if fewer acknowledged writes overlapped another write to their key than `--min-exposure` requires.
-    pub(super) fn contention_shortfall(&self) -> Option<String> {
+    pub(crate) fn contention_shortfall(&self) -> Option<String> {
         let (exposure, floor) = (self.exposure.as_ref()?, self.min_exposure?);
         let raced = exposure.acknowledged();
         (raced < floor).then(|| {
@@ -119,7 +119,7 @@ impl Coverage {
     }
 
     /// A sentence on what was left untested because the load ended early. `None` if it ran to its end.
-    pub(super) fn untested_by_cut(&self) -> Option<String> {
+    pub(crate) fn untested_by_cut(&self) -> Option<String> {
         let Cut { by, after_ns, planned_ns } = self.cut.as_ref()?;
         let untested = share(planned_ns.saturating_sub(*after_ns), *planned_ns);
         let unreached: Vec<_> = self.faults.iter().filter(|(_, covered)| covered.unreached > 0).collect();

@@ -6,13 +6,11 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{Coverage, Ending, Verdict};
+use super::{Coverage, Ending, Reason, Verdict};
 use crate::history::timestamp;
 
 /// How a run ended: everything that affects its verdict, other than the results of the checks.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
-#[serde(default)]
 pub struct RunEnd {
     /// What the run covered, and its requirements.
     pub coverage: Coverage,
@@ -20,22 +18,8 @@ pub struct RunEnd {
     pub not_recovered: Vec<RecoveryMiss>,
     /// Nodes that crashed.
     pub crashed: Vec<Crash>,
-    /// Notes that do not affect the verdict.
-    pub notes: Vec<String>,
-    /// Features that the test needs and the system lacks, as sentences. Absent if there are none.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub usage: Vec<String>,
-    /// Failures of the environment, as sentences.
-    pub environment: Vec<String>,
-    /// A sentence that says when the run was interrupted. Absent if it was not.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub interrupted: Option<String>,
-    /// Defects of growler outside the checks, as sentences.
-    pub internal: Vec<String>,
-    /// Pairs of a verdict and its explanation, taken from the results of an older release that recorded no `end`. Otherwise
-    /// absent.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub told: Vec<(Verdict, String)>,
+    /// What else went wrong: missing features, failures of the environment, an interruption, and defects of growler.
+    pub reasons: Vec<Reason>,
 }
 
 impl RunEnd {
@@ -46,7 +30,7 @@ impl RunEnd {
     #[must_use]
     pub fn unrecorded() -> Self {
         let why = "the run has no recorded end: growler was killed, or is still running";
-        Self { interrupted: Some(why.to_owned()), ..Self::default() }
+        Self { reasons: vec![Reason::new(Verdict::Interrupted, why)], ..Self::default() }
     }
 
     /// The coverage of the final reads, unless the run was interrupted or ended with an error.
@@ -54,8 +38,29 @@ impl RunEnd {
         self.coverage.ending.as_ref().filter(|_| !self.is_cut_short())
     }
 
-    pub(super) fn is_cut_short(&self) -> bool {
-        self.interrupted.is_some() || !self.usage.is_empty() || !self.environment.is_empty()
+    /// Whether the run itself has a reason for this verdict, apart from the steps after its load.
+    #[must_use]
+    pub fn has(&self, verdict: Verdict) -> bool {
+        self.reasons.iter().any(|reason| reason.verdict == verdict && !reason.is_after_load)
+    }
+
+    pub(crate) fn is_cut_short(&self) -> bool {
+        [Verdict::Interrupted, Verdict::Usage, Verdict::Environment]
+            .into_iter()
+            .any(|verdict| self.has(verdict))
+    }
+
+    /// The reasons in the order in which they are shown, which does not depend on when they arose.
+    pub(crate) fn ordered_reasons(&self) -> Vec<Reason> {
+        let mut reasons = self.reasons.clone();
+        reasons.sort_by_key(|reason| match reason.verdict {
+            Verdict::Internal => 0,
+            _ if reason.is_after_load => 4,
+            Verdict::Interrupted => 1,
+            Verdict::Usage => 2,
+            _ => 3,
+        });
+        reasons
     }
 }
 

@@ -3,10 +3,8 @@
 //! Both match a finding's name and its more general names, but not its alternative causes (`also_fits`). The responses that an
 //! allowed anomaly explains are excluded, and the rest is checked again. Allowing too much makes a run `vacuous`.
 
+use growler_checker::anomaly::admits;
 use growler_checker::finding::{Finding, Verification};
-
-/// `admits(parent, child)`: whether the anomaly `parent` is the same as `child`, or a more general one.
-pub(super) type Admits<'a> = &'a dyn Fn(&str, &str) -> bool;
 
 /// The names of the anomalies that were given with `--allow` and `--expect`.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -18,29 +16,28 @@ pub struct Expectations {
 }
 
 impl Expectations {
-    /// Whether this anomaly, or a more general one, is allowed or expected. `admits(parent, child)` says whether the anomaly
-    /// `parent` is `child` or a more general one.
+    /// Whether this anomaly, or a more general one, is allowed or expected.
     #[must_use]
-    pub fn permit(&self, anomaly: &str, admits: &dyn Fn(&str, &str) -> bool) -> bool {
-        matches(&self.allow, anomaly, admits) || self.expects(anomaly, admits)
+    pub fn permit(&self, anomaly: &str) -> bool {
+        matches(&self.allow, anomaly) || self.expects(anomaly)
     }
 
-    pub(super) fn expects(&self, anomaly: &str, admits: Admits<'_>) -> bool {
-        matches(&self.expect, anomaly, admits)
+    pub(crate) fn expects(&self, anomaly: &str) -> bool {
+        matches(&self.expect, anomaly)
     }
 
     /// Whether a finding is allowed or expected, or accepted by `--baseline`. Its alternative causes (`also_fits`) do not count.
-    pub(crate) fn permit_finding(&self, finding: &Finding, admits: Admits<'_>) -> bool {
-        finding.passes_baseline() || finding.names().any(|name| self.permit(name, admits))
+    pub(crate) fn permit_finding(&self, finding: &Finding) -> bool {
+        finding.passes_baseline() || finding.names().any(|name| self.permit(name))
     }
 
     /// Whether a finding is a violation: none of `--allow`, `--expect` and `--baseline` accepts it, and no verifier rejected its
     /// counterexample.
-    pub(super) fn forbid(&self, finding: &Finding, admits: Admits<'_>) -> bool {
-        finding.verification != Verification::Refuted && !self.permit_finding(finding, admits)
+    pub(crate) fn forbid(&self, finding: &Finding) -> bool {
+        finding.verification != Verification::Refuted && !self.permit_finding(finding)
     }
 }
 
-fn matches(names: &[String], anomaly: &str, admits: Admits<'_>) -> bool {
+fn matches(names: &[String], anomaly: &str) -> bool {
     names.iter().any(|name| name == anomaly || admits(name, anomaly))
 }

@@ -43,7 +43,7 @@ impl Ending {
         Self { keys, unanswered: failed, unasked: not_attempted, first: example, ours }
     }
 
-    pub(super) fn coverage(&self) -> FinalCoverage {
+    pub(crate) fn coverage(&self) -> FinalCoverage {
         FinalCoverage {
             has_skipped_node: false,
             keys: self.keys,

@@ -6,9 +6,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use growler_checker::collections::collect_tree::CollectTree;
 use growler_checker::collections::index_sort::IndexSort;
 use growler_checker::finding::class::FindingClass;
+use growler_checker::finding::facts::run::RunFacts;
 use growler_checker::finding::{Finding, Severity};
 use growler_checker::verdict::stats::Stats;
-use growler_checker::verdict::{Anomaly, Report};
+use growler_checker::verdict::{Anomaly, Report, Validity};
 use serde_json::Value;
 
 use crate::text::words::grouped;
@@ -20,7 +21,7 @@ const LISTED: usize = 1_000;
 ///
 /// A finding depends on the observations that earlier findings on its key excluded, so each key keeps a prefix of its findings. A
 /// key keeps all of them if the cut would drop the first finding of some kind ([`FindingClass`]).
-pub(super) fn shorten(report: &mut Report) {
+pub(crate) fn shorten(report: &mut Report) {
     if report.findings.len() <= LISTED {
         return;
     }
@@ -49,7 +50,7 @@ pub(super) fn shorten(report: &mut Report) {
 
 /// The findings in their given order, without those that duplicate a finding of another check. For example, a value that was
 /// never written also breaks linearizability. Two findings are duplicates only if `is_violation` gives the same result for both.
-pub(super) fn distinct<'f>(
+pub(crate) fn distinct<'f>(
     findings: impl Iterator<Item = &'f Finding>,
     is_violation: impl Fn(&Finding) -> bool,
 ) -> Vec<&'f Finding> {
@@ -83,7 +84,7 @@ fn is_repeat(finding: &Finding, other: &Finding) -> bool {
 
 /// Sorts findings into display order: the forbidden before the allowed, one of each name before the second of any, and then by
 /// `severity`. Within a name, the shortest counterexample comes first.
-pub(super) fn ranked<'a, T>(
+pub(crate) fn ranked<'a, T>(
     found: impl Iterator<Item = T>,
     anomaly: impl Fn(&T) -> &'a Anomaly,
     is_allowed: impl Fn(&T) -> bool,
@@ -102,10 +103,21 @@ pub(super) fn ranked<'a, T>(
 
 /// The total number of findings with this name: the largest of `listed`, the number that are shown, and each check's count in
 /// `stats`. A check may list only some of its findings. Several checks may count the same ones, so the counts are not summed.
-pub(super) fn total<'s>(
+pub(crate) fn total<'s>(
     name: &str,
     listed: usize,
     stats: impl Iterator<Item = &'s BTreeMap<String, Value>>,
 ) -> u64 {
     stats.filter_map(|stats| stats.count_of_anomaly(name)).fold(listed as u64, u64::max)
+}
+
+/// Creates a finding of the anomaly `name` that cites no operations, for a check of the run itself instead of its history.
+pub(crate) fn run_finding(name: &str, facts: RunFacts, explanation: String) -> Finding {
+    Finding::of(Anomaly { explanation, ..Anomaly::claim(name, &[]) }, facts)
+}
+
+pub(crate) fn run_report(findings: impl IntoIterator<Item = Finding>) -> Report {
+    let findings: Vec<_> = findings.into_iter().collect();
+    let valid = if findings.is_empty() { Validity::Valid } else { Validity::Invalid };
+    Report { valid, findings, ..Report::valid() }
 }

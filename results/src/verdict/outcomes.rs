@@ -140,7 +140,7 @@ impl Refused {
     }
 
     /// A message if more than one in `ONE_IN` operations of the function `f` was rejected, which makes the run vacuous.
-    pub(super) fn too_many(&self, f: &str) -> Option<String> {
+    pub(crate) fn too_many(&self, f: &str) -> Option<String> {
         let Self { count: refused, of, reason } = self;
         (refused * ONE_IN > *of).then(|| {
             format!(
@@ -186,7 +186,7 @@ impl OpCounts {
 }
 
 /// Counts the outcomes of a history, one block of events at a time.
-#[derive(Debug, Default)]
+#[derive(Debug, Clone, Default)]
 pub struct Outcomes {
     invoked: FxHashMap<Name, u64>,
     counts: OpCounts,
@@ -197,12 +197,19 @@ pub struct Outcomes {
     clients: Clients,
 }
 
+impl From<OpCounts> for Outcomes {
+    fn from(counts: OpCounts) -> Self {
+        Self { counts, ..Self::default() }
+    }
+}
+
 impl Outcomes {
     pub(crate) fn of(clients: Clients) -> Self {
         Self { clients, ..Self::default() }
     }
 
-    pub(crate) fn add(&mut self, events: &[Event], is_refusal: impl Fn(&str, &str) -> bool) {
+    /// Counts further events. `is_refusal` says whether an error's name and message mean that the request was invalid.
+    pub fn add(&mut self, events: &[Event], is_refusal: impl Fn(&str, &str) -> bool) {
         let more = OpCounts::of(events);
         self.counts.ops += more.ops;
         self.counts.ok += more.ok;

@@ -11,7 +11,7 @@ use growler_checker::finding::facts::run::RunFacts;
 use growler_checker::verdict::{CheckResult, Report};
 use serde::{Deserialize, Serialize};
 
-use super::{run_finding, run_report};
+use super::findings::{run_finding, run_report};
 use crate::text::words::seconds;
 
 /// Where the replicas were after healing.

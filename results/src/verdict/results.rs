@@ -156,14 +156,6 @@ pub fn on_keys(check: &CheckResult) -> String {
 }
 
 impl Results {
-    /// Adds a run's directory and seed.
-    #[must_use]
-    pub fn of_run(mut self, run: impl Into<String>, seed: u64) -> Self {
-        self.run = Some(run.into());
-        self.seed = Some(seed);
-        self
-    }
-
     /// Whether `verdict` is the final verdict, or one of those in `also` that it outranks.
     #[must_use]
     pub fn applies(&self, verdict: Verdict) -> bool {

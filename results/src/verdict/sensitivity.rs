@@ -35,7 +35,7 @@ pub fn by_kind(measured: &BTreeMap<String, Sensitivity>) -> BTreeMap<&str, &Tall
 
 /// A reason for each kind of mutation whose detected fraction is below `floor` (`--min-sensitivity`). Kinds whose anomaly is
 /// allowed (`permits`) are exempt. If all are, that is itself a reason, because the run could not have failed.
-pub(super) fn shortfalls(
+pub(crate) fn shortfalls(
     measured: &BTreeMap<String, Sensitivity>,
     floor: f64,
     permits: impl Fn(&str) -> bool,

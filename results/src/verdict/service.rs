@@ -28,7 +28,7 @@ pub struct ServiceVerdict {
     pub(super) misses: Vec<Miss>,
     /// A clause that says how much CPU other processes took, if the machine was ever busy.
     pub(super) busy: Option<String>,
-    pub(super) lacks_final_reads: bool,
+    pub(crate) lacks_final_reads: bool,
     pub(super) has_hidden_replicas: bool,
     pub(crate) has_busy_final_reads: bool,
     /// The time from which a fault that growler failed to heal may have been active.
@@ -37,8 +37,8 @@ pub struct ServiceVerdict {
     pub(super) shortage: Option<String>,
     /// The restarts of processes that may have been crashes, and that nothing explains.
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub(super) unknown_restarts: Vec<String>,
-    /// Earlier releases let a busy machine excuse any error, and their runs keep their verdicts.
+    pub(crate) unknown_restarts: Vec<String>,
+    /// Set if the run did not store the errors of its probes. A busy machine then excuses any error.
     #[serde(skip)]
     excuses_any_error: bool,
 }
@@ -84,16 +84,16 @@ impl Doubt {
 }
 
 /// The result of the check `recovery`.
-#[derive(Default)]
-pub(super) struct RecoveryCheck {
-    pub(super) findings: Vec<Finding>,
+#[derive(Debug, Default)]
+pub(crate) struct RecoveryCheck {
+    pub(crate) findings: Vec<Finding>,
     /// The verdict and reason, if a busy machine leaves a failure undecided.
-    pub(super) undecided: Option<(Verdict, String)>,
+    pub(crate) undecided: Option<(Verdict, String)>,
 }
 
 impl ServiceVerdict {
-    /// Reconstructs the verdict for a run of an earlier release, which stored its missed recoveries without their errors.
-    pub(crate) fn of_released(end: &RunEnd, busy: &BusyTime) -> Self {
+    /// Reconstructs the verdict for a run that stored only its missed recoveries, without their errors.
+    pub(crate) fn of_misses(end: &RunEnd, busy: &BusyTime) -> Self {
         let mut service = Self { busy: busy.describe(), excuses_any_error: true, ..Self::default() };
         for miss in &end.not_recovered {
             let allowed = miss.healed_ns..miss.healed_ns.saturating_add(miss.allowed_ns);
@@ -114,7 +114,7 @@ impl ServiceVerdict {
     /// All misses, with or without a doubt, converted to the entries of `not_recovered` in [`RunEnd`].
     #[must_use]
     pub fn not_recovered(&self) -> Vec<RecoveryMiss> {
-        self.misses.iter().map(Miss::released).collect()
+        self.misses.iter().map(Miss::recovery_miss).collect()
     }
 
     /// What the machine ran out of, if anything.
@@ -130,8 +130,8 @@ impl ServiceVerdict {
         self.misses.insert(position, miss);
     }
 
-    /// Classifies a failure on a busy machine by its most frequent `error`: `Slowness` if that is retryable or absent, or if an
-    /// earlier release recorded the run. `None` if the busy machine cannot explain it.
+    /// Classifies a failure on a busy machine by its most frequent `error`: `Slowness` if that is retryable or absent, or if the
+    /// run stored no errors. `None` if the busy machine cannot explain it.
     pub(crate) fn doubt(&self, error: Option<&RequestError>) -> Option<Doubt> {
         let error = error.filter(|_| !self.excuses_any_error);
         Doubt::of(error, error.is_none_or(|error| error.is_retryable))
@@ -149,7 +149,7 @@ impl ServiceVerdict {
 
     /// Runs the check `recovery` on the missed probes and the final reads, whose errors are `errors`. If `not-recovered` is
     /// permitted, doubtful failures count as findings too, so that a busy machine cannot spoil a pass.
-    pub(super) fn recovery(&self, end: &RunEnd, errors: &ErrorCounts, is_permitted: bool) -> RecoveryCheck {
+    pub(crate) fn recovery(&self, end: &RunEnd, errors: &ErrorCounts, is_permitted: bool) -> RecoveryCheck {
         let mut failures: Vec<_> = self.misses.iter().map(|miss| (miss.finding(), miss.doubt)).collect();
         if let Some(ending) = end.final_reads().filter(|ending| ending.is_not_recovered()) {
             let error = errors.most_frequent();
@@ -169,7 +169,7 @@ impl ServiceVerdict {
 
     /// Makes the check `convergence` undecided if the endpoint may hide replicas. Reads that agree prove nothing if all may have
     /// come from one replica. It does nothing if the check already found divergence, and an invalid result stays invalid.
-    pub(super) fn doubt_convergence(&self, evaluation: &mut Evaluation) {
+    pub(crate) fn doubt_convergence(&self, evaluation: &mut Evaluation) {
         let Some(report) = evaluation.reports.get_mut("convergence") else { return };
         if !self.has_hidden_replicas || report.findings.iter().any(|finding| finding.name() == DIVERGED) {
             return;
@@ -183,7 +183,7 @@ impl ServiceVerdict {
 
     /// Removes the `unavailable` and `diverged` findings that a fault which growler failed to heal can explain. A check that has
     /// no findings left becomes undecided, and any other that lost some gains a note.
-    pub(super) fn excuse_history(&self, evaluation: &mut Evaluation) {
+    pub(crate) fn excuse_history(&self, evaluation: &mut Evaluation) {
         let Some(since_ns) = self.unhealed_ns else { return };
         for report in evaluation.reports.values_mut() {
             let Some(first) = report.findings.iter().find(|finding| needs_heal(finding, since_ns)) else {
@@ -215,7 +215,7 @@ fn needs_heal(finding: &Finding, since_ns: u64) -> bool {
 }
 
 impl Miss {
-    fn released(&self) -> RecoveryMiss {
+    fn recovery_miss(&self) -> RecoveryMiss {
         RecoveryMiss {
             healed_ns: self.began_ns,
             allowed_ns: self.allowed_ns,
@@ -227,7 +227,8 @@ impl Miss {
     }
 
     fn finding(&self) -> Finding {
-        let RecoveryMiss { healed_ns, allowed_ns, node, partition, asked, recovered_ns } = self.released();
+        let RecoveryMiss { healed_ns, allowed_ns, node, partition, asked, recovered_ns } =
+            self.recovery_miss();
         let partition = Some(partition).filter(|partition| partition != WHOLE);
 
         let who = partition.as_ref().map_or(node.clone(), |name| format!("partition {name}, via {node},"));

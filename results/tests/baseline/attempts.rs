@@ -52,7 +52,7 @@ fn scan(attempt: &Value, at: usize, step: Step) -> [Value; 2] {
 }
 
 /// The case `a` has these attempts, and `b` passes.
-fn run(attempts: &[&Vec<Step>]) -> VerdictInput {
+fn run(attempts: &[&Vec<Step>]) -> Run {
     let table = json!({"name": "t", "key": {"partition": {"name": "pk", "type": "S"}}});
     let start = json!({"request": {"call": {"create_table": table}}, "role": {"start": {"sweep_size": 2}}});
     let mut lines = vec![json!({"type": "invoke", "value": start}), json!({"type": "ok", "value": {}})];
@@ -74,11 +74,11 @@ fn run(attempts: &[&Vec<Step>]) -> VerdictInput {
     let mut options = Options::default();
     options.model = Some("api".to_owned());
     let history = History::new(&events).unwrap();
-    VerdictInput { evaluation: evaluate(&history, &options).unwrap(), ..races("") }
+    Run { evaluation: evaluate(&history, &options).unwrap(), ..races("") }
 }
 
 /// One run for each outcome that the case can have on this server.
-fn runs(server: Server) -> Vec<VerdictInput> {
+fn runs(server: Server) -> Vec<Run> {
     let attempts = attempts(server);
     let mut sequences: Vec<Vec<&Vec<Step>>> = vec![Vec::new()];
     let mut by_outcome = BTreeMap::new();

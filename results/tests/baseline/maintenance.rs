@@ -5,7 +5,7 @@ use growler_checker::api::{RULES_REVISION, RuleChange};
 use super::*;
 
 /// The same run, in which a revision has changed the primary result of the case `a`.
-fn revised(text: &str, change: RuleChange) -> VerdictInput {
+fn revised(text: &str, change: RuleChange) -> Run {
     let evaluation = cases(text).evaluation;
     let mut outcomes = cases_of(&evaluation).unwrap().clone();
     let CaseStatus::Failed(failure) = &mut outcomes.outcomes[0].status else { panic!("a passed") };
@@ -13,9 +13,9 @@ fn revised(text: &str, change: RuleChange) -> VerdictInput {
     run_with("api", evaluation.findings().cloned().collect(), Some(outcomes))
 }
 
-fn judged(record: Record, run: VerdictInput) -> Results {
+fn judged(record: Record, run: Run) -> Results {
     let gate = Gate::new("b.json".to_owned(), "w", Some(record), &SWEEP.into());
-    Results::decide(&VerdictInput { baseline: Some(gate), ..run }, &admits)
+    run.against(gate)
 }
 
 #[test]
@@ -74,7 +74,7 @@ fn a_pattern_narrows_the_comparison_but_not_the_file() {
     let mut gate = Gate::new("b.json".to_owned(), "w", Some(record(&cases("a b c"))), &SWEEP.into());
     gate.select(&["a".to_owned()].into(), &[].into());
     for (now, verdict) in [("a", Pass), ("a=1", Violation), ("a=undecided", Unknown)] {
-        let results = Results::decide(&VerdictInput { baseline: Some(gate.clone()), ..cases(now) }, &admits);
+        let results = cases(now).against(gate.clone());
         assert_eq!((results.verdict, results.baseline.unwrap().lacking), (verdict, 0), "{now}");
     }
 }

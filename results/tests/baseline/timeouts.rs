@@ -3,7 +3,7 @@
 use super::*;
 
 /// A run in which the case `a` has these steps. It ends at a violation, which is any other word than those below.
-fn attempt(text: &str) -> VerdictInput {
+fn attempt(text: &str) -> Run {
     let mut wrong = Vec::new();
     let mut steps_without_result = BTreeSet::new();
     for (step, word) in (1..).zip(text.split(' ')) {
@@ -81,7 +81,7 @@ fn an_update_may_gain_a_result_but_not_lose_one() {
     {
         let mut gate = Gate::new("b.json".to_owned(), "w", Some(record(&attempt(before))), &SWEEP.into());
         gate.update = true;
-        let results = Results::decide(&VerdictInput { baseline: Some(gate), ..attempt(now) }, &admits);
+        let results = attempt(now).against(gate);
         assert_eq!(results.verdict, verdict, "{before} → {now}");
         assert_eq!(
             results.observed.recorded.contains("a"),
@@ -106,7 +106,7 @@ fn a_timeout_beside_an_overdue_stream_is_no_violation_of_a_strict_gate() {
         recorded.failures.get_mut("a").unwrap().warning = true;
 
         let gate = Gate::new("b.json".to_owned(), "w", Some(recorded), &SWEEP.into());
-        let results = Results::decide(&VerdictInput { baseline: Some(gate), ..attempt(now) }, &admits);
+        let results = attempt(now).against(gate);
         assert_eq!(results.verdict, Unknown, "{before} → {now}");
     }
 }

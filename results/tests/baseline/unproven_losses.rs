@@ -19,7 +19,7 @@ fn only_a_proven_loss_fails_junit_also_in_a_shortened_list() {
         let mut input = run_with("linearizable", findings, None);
         input.expectations.allow = vec!["stale-read".to_owned()];
 
-        let results = Results::decide(&input, &admits);
+        let results = input.results();
         assert_eq!(results.verdict, verdict, "{unproven} and {proven}");
 
         let xml = junit::render(&results, &test).unwrap();

@@ -6,16 +6,18 @@ use growler_checker::dynamodb::restore::{Contents, Request, Source};
 use growler_checker::history::{Event, History, HistoryBuilder};
 use growler_checker::verdict::Budget;
 use growler_checker::{checks_for, default_promise};
-use growler_results::{Judgement, Results, report};
+use growler_results::report;
 use serde_json::json;
 
 use super::section;
 
+use crate::support::verdicts::{checked, results_of};
+
 fn page(model: &str, events: &[Event]) -> String {
     let history = History::new(events).unwrap();
     let check = checks_for(model, default_promise(model)).unwrap().remove(0);
-    let checks = [(check.name().to_owned(), check.judge(&history, &Budget::default()))].into();
-    let results = Results::new(&Judgement { checks, ..Judgement::default() }, &|_, _| false);
+    let checks = [(check.name().to_owned(), check.judge(&history, &Budget::default()))];
+    let results = results_of(&checked(checks));
     let out = tempfile::tempdir().unwrap();
     let file = out.path().join("page.html");
     report::page_of("history.jsonl".as_ref(), &history, &results, &file).unwrap();

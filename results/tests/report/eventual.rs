@@ -9,16 +9,17 @@ use growler_checker::convergence::availability::Availability;
 use growler_checker::convergence::lww::Lww;
 use growler_checker::convergence::set_full::SetFull;
 use growler_checker::convergence::staleness::Staleness;
-use growler_checker::history::Rules;
-use growler_checker::history::{Event, EventType, HistoryBuilder, Process};
+use growler_checker::history::{Event, EventType, HistoryBuilder, Process, Rules};
 use growler_checker::promise::checks_for;
 use growler_checker::verdict::{Budget, Check};
+use growler_results::judge::Checked;
 use growler_results::plan::PlanFile;
-use growler_results::verdict::{Judgement, OpCounts};
+use growler_results::verdict::OpCounts;
 use growler_results::{Results, RunFolder};
 use serde_json::{Value, json};
 
 use super::{built, section, support};
+use crate::support::verdicts::{checked, results_of};
 
 const EVIL: &str = "</script><script>alert(1)</script><img src=x onerror=alert(2)>'\"&amp;";
 
@@ -140,8 +141,8 @@ pub(super) fn run(out: &Path, evil: bool) -> RunFolder {
     checks.push(judge(&Availability::default(), &partitioned));
     support::write_history(&run, &events);
     let stats = OpCounts::of(&events);
-    let judgement = Judgement { checks: checks.into_iter().collect(), stats, ..Judgement::default() };
-    let results = Results::new(&judgement, &|_, _| false).of_run("runs/eventual", 1);
+    let judgement = Checked { outcomes: stats.into(), ..checked(checks) };
+    let results = Results { run: Some("runs/eventual".to_owned()), seed: Some(1), ..results_of(&judgement) };
     run.write_json(&run.results_json(), &results).unwrap();
     let plan = json!({"seed": 1, "faults": [{
         "fault": names.of("partition"), "targets": [names.of("n3")], "outcome": "installed",

@@ -3,6 +3,7 @@
 //! Everything follows from a small generator of its own, so that the same run comes out everywhere.
 
 pub(crate) mod log;
+pub(crate) mod verdicts;
 
 use std::path::Path;
 
@@ -10,10 +11,13 @@ use growler_checker::history::{Event, EventType, Number, Process, pair};
 use growler_checker::sensitivity::{Sensitivity, Tally};
 use growler_checker::verdict::{Anomaly, CheckResult, Validity};
 use growler_results::RunFolder;
+use growler_results::judge::Checked;
 use growler_results::plan::PlanFile;
 use growler_results::test_file::{PartRecovery, Phase, Recovery, SystemUnderTest, TestFile, Timings};
-use growler_results::verdict::{Coverage, Exposure, FailureReason, Judgement, OpCounts, Results, RunEnd};
+use growler_results::verdict::{Coverage, Exposure, Results, RunEnd};
 use serde_json::{Value, json};
+
+use self::verdicts::{checked, outcomes, results_of_run};
 
 const MS: u64 = 1_000_000;
 const SECOND: u64 = 1_000 * MS;
@@ -64,15 +68,9 @@ pub(crate) fn run(out: &Path, operations: u64, violation: bool) -> RunFolder {
         coverage.sensitivity.insert("linearizable".to_owned(), sensitivity());
     }
     let end = RunEnd { coverage, ..RunEnd::default() };
-    let input = Judgement {
-        checks: checks.into_iter().collect(),
-        stats: OpCounts::of(&events),
-        failures: FailureReason::table(&events, |_, _| false),
-        run: Some(end),
-        ..Judgement::default()
-    };
-    let results =
-        Results::new(&input, &|_, _| false).of_run("runs/register-leader/20261121T030405.000Z", test.seed);
+    let checked = Checked { outcomes: outcomes(&events), ..checked(checks) };
+    let folder = Some("runs/register-leader/20261121T030405.000Z".to_owned());
+    let results = Results { run: folder, ..results_of_run(&checked, &test, end) };
     run.write_json(&run.results_json(), &results).unwrap();
     run
 }

@@ -100,15 +100,17 @@ fn without_results(code: i32, detail: &str) -> Outcome {
 
 #[cfg(test)]
 mod tests {
-    use growler_results::verdict::{Judgement, OpCounts};
+    use growler_results::judge::{Checked, judge_findings};
+    use growler_results::verdict::OpCounts;
 
     use super::*;
 
     fn printed(internal: &[&str]) -> Vec<u8> {
-        let internal = internal.iter().map(|why| (*why).to_owned()).collect();
-        let stats = OpCounts { ops: 1, ok: 1, ..OpCounts::default() };
-        let judgement = Judgement { internal, stats, ..Judgement::default() };
-        let results = Results::new(&judgement, &|_, _| false).of_run("runs/a", 7);
+        let outcomes = OpCounts { ops: 1, ok: 1, ..OpCounts::default() }.into();
+        let mut checked = Checked { outcomes, ..Checked::default() };
+        checked.evaluation.defects.extend(internal.iter().map(|why| (*why).to_owned()));
+        let results = judge_findings(&checked, None).results(None);
+        let results = Results { run: Some("runs/a".to_owned()), seed: Some(7), ..results };
         serde_json::to_vec(&results).unwrap()
     }
 

@@ -161,14 +161,14 @@ pub(super) fn without_options(command: &[String], options: &[&str]) -> Vec<Strin
 #[cfg(test)]
 mod tests {
     use growler_checker::finding::Note;
-    use growler_results::verdict::input::VerdictInput;
+    use growler_results::judge::{Checked, judge_findings};
     use serde_json::json;
 
     use super::*;
 
     #[test]
     fn a_merged_suite_knows_which_notes_name_an_untested_feature() {
-        let mut results = Results::decide(&VerdictInput::default(), &|_, _| false);
+        let mut results = judge_findings(&Checked::default(), None).results(None);
         results.typed_notes =
             vec![Note::new(NoteKind::NotTested, "streams"), Note::new(NoteKind::PartialSweep, "most cases")];
         results.notes = results.typed_notes.iter().map(Note::to_string).collect();

@@ -3,7 +3,7 @@
 use growler_checker::history::{Event, HistoryBuilder};
 use growler_checker::linearizability::Linearizable;
 use growler_checker::verdict::{Anomaly, Check, CheckResult, Validity};
-use growler_results::verdict::input::VerdictInput;
+use growler_results::judge::{Checked, judge_findings};
 use growler_results::verdict::{Expectations, OpCounts, Results, Verdict};
 
 use super::*;
@@ -54,8 +54,8 @@ fn run_checks(checks: Vec<Box<dyn Check>>, model: &str) -> Evaluation {
 
 fn judged(checks: Vec<Box<dyn Check>>, expectations: Expectations) -> Results {
     let (evaluation, stats) = (run_checks(checks, "cas-register"), OpCounts::of(&history()));
-    let input = VerdictInput { evaluation, expectations, stats, ..VerdictInput::default() };
-    Results::decide(&input, &growler_checker::anomaly::admits)
+    let checked = Checked { evaluation, expectations, outcomes: stats.into(), ..Checked::default() };
+    judge_findings(&checked, None).results(None)
 }
 
 fn tampered(tamper: fn(&mut Vec<Anomaly>)) -> Results {

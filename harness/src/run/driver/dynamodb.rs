@@ -106,7 +106,7 @@ impl DynamoDb {
         let plan = faults::plan_for(&spec, Some(&*system.cluster()), 0)?;
         if let Some(note) = widened_tolerance(&spec, &plan) {
             run.progress.say(&note);
-            run.notes.warnings.push(note);
+            run.test.notes.push(Note::remark(note));
         }
         let options = options(&spec, run.clock, &plan);
         let workload = DynamoDbWorkload::new(spec.workload.name, &shape(&spec, tables), &options)?;

@@ -10,19 +10,18 @@ use growler_checker::finding::{Note, NoteKind};
 use growler_results::files::phase_kind::PhaseKind;
 use growler_results::plan::PlanFile;
 use growler_results::verdict::load_coverage::LoadCoverage;
-use growler_results::verdict::{Coverage, Exposure, OPEN_MIN};
+use growler_results::verdict::{Coverage, Exposure, OPEN_MIN, Reason};
 use growler_workloads::dynamodb::outcome::is_refusal;
 
 use super::Ending;
-use super::guard::Gap;
 use crate::run::load::readers;
 
 const LOSS: &str = "the coverage of the run was not measured";
 
 impl Ending {
     /// Measures the coverage from the history, and stores it in the run with its minimums. With read-only clients, it also notes
-    /// the nodes that no read reached during their faults. An error is the verdict and the reason if it did not finish.
-    pub(super) async fn measure_coverage(&mut self) -> Result<(), Gap> {
+    /// the nodes that no read reached during their faults. Fails if it did not finish.
+    pub(super) async fn measure_coverage(&mut self) -> Result<(), Reason> {
         let loaded = self.loaded;
         let load = self.load_coverage();
         let faults = self.load.plan.clone().filter(|_| self.load.has_readers);
@@ -37,13 +36,13 @@ impl Ending {
 
         let (covered, unread) = self.guard.run(LOSS, step).await?;
         self.run.end.coverage = self.with_requirements(covered);
-        self.run.test.typed_notes.extend(unread.map(|text| Note::new(NoteKind::NotReached, text)));
+        self.run.test.notes.extend(unread.map(|text| Note::new(NoteKind::NotReached, text)));
         Ok(())
     }
 
     /// Measures the contention again, without the writes whose recorded outcome an anomaly contradicts, and replaces the stored
     /// figure. Does nothing if there are no such writes.
-    pub(super) async fn exclude_findings(&mut self, evaluation: &Evaluation) -> Result<(), Gap> {
+    pub(super) async fn exclude_findings(&mut self, evaluation: &Evaluation) -> Result<(), Reason> {
         let dropped: Vec<_> =
             evaluation.findings().flat_map(|finding| &finding.anomaly.dropped).cloned().collect();
         let has_writes = self.run.end.coverage.exposure.as_ref().is_some_and(|all| all.acknowledged() > 0);

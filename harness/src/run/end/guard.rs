@@ -2,7 +2,7 @@
 
 use growler_results::files::recording::{Reading, Recording};
 use growler_results::history::limits::Limits;
-use growler_results::verdict::Verdict;
+use growler_results::verdict::{Reason, Verdict};
 use growler_results::{RecordedRun, RunFolder};
 use growler_workloads::dynamodb::outcome::is_refusal;
 
@@ -13,9 +13,6 @@ use crate::run::progress::Progress;
 
 /// The size of a history file from which Ctrl-C can interrupt the steps on it. A smaller one is read too quickly to need that.
 const INTERRUPTIBLE_BYTES: u64 = 16 << 20;
-
-/// The outcome of a step that did not finish: the verdict that follows, and a message that says why.
-pub(super) type Gap = (Verdict, String);
 
 pub(super) struct Guard {
     pub(super) memory: &'static MemoryLimit,
@@ -38,7 +35,7 @@ impl Guard {
         &self,
         loss: &str,
         step: impl FnOnce() -> Result<T, String> + Send + 'static,
-    ) -> Result<T, Gap> {
+    ) -> Result<T, Reason> {
         let (verdict, why) = tokio::select! {
             biased;
             () = self.interrupt.wait_insisted() => (Verdict::Interrupted, "interrupted twice".to_owned()),
@@ -49,11 +46,15 @@ impl Guard {
                 Err(why) => (Verdict::Unknown, why),
             },
         };
-        Err((verdict, format!("{loss}: {why}")))
+        Err(Reason::after_load(verdict, format!("{loss}: {why}")))
     }
 
     /// Reads the history back from its file, within the memory limit. If it is short, later steps can no longer be interrupted.
-    pub(super) async fn read_back(&mut self, run: &RecordedRun, progress: &Progress) -> Result<Loaded, Gap> {
+    pub(super) async fn read_back(
+        &mut self,
+        run: &RecordedRun,
+        progress: &Progress,
+    ) -> Result<Loaded, Reason> {
         const LOSS: &str = "the recorded history cannot be read back";
         let file = run.folder.history();
         let test = run.test.clone();
@@ -68,8 +69,7 @@ impl Guard {
                 .map_err(|e| e.to_string())
                 .and_then(|recording| Loaded::new(recording).map_err(|e| e.to_string())))
         };
-        let loaded =
-            self.run(LOSS, read).await?.map_err(|why| (Verdict::Internal, format!("{LOSS}: {why}")))?;
+        let loaded = self.run(LOSS, read).await?.map_err(|why| Reason::internal(format!("{LOSS}: {why}")))?;
         // A second Ctrl-C is meant to end a slow search. The other steps are quick for a short history, so let them finish.
         if loaded.long().is_none() && limits.is_short(loaded.history.events()) {
             self.interrupt = Interrupt::default();

@@ -8,6 +8,7 @@ use std::collections::BTreeSet;
 use growler_nemesis::cluster::{ClusterError, ProcessState};
 use growler_nemesis::fault::facts::FaultFacts;
 use growler_nemesis::{NOT_REACHED, NemesisReport, Outcome, Plan};
+use growler_results::verdict::Reason;
 use growler_results::verdict::node_events::{NodeEvent, Period, Time};
 use growler_results::visible::without_secrets;
 use tokio::task::JoinHandle;
@@ -27,20 +28,20 @@ impl Run {
         let mut errors = Vec::new();
         match nemesis.await {
             Ok((NemesisReport { plan, heal_errors, crashed }, scenarios)) => {
-                self.notes.scenarios = scenarios;
+                self.course.scenarios = scenarios;
                 self.log_faults(&plan);
                 self.log_found_down(system, crashed, &plan);
                 self.say_skipped(&plan);
-                self.notes.plan = Some(plan);
+                self.course.plan = Some(plan);
                 errors = heal_errors;
             }
-            Err(e) => self.notes.internal.push(format!("fault injection failed: {e}")),
+            Err(e) => self.reasons.push(Reason::internal(format!("fault injection failed: {e}"))),
         }
         self.node_log.extend(
             errors.iter().map(|error| NodeEvent::HealError { reason: without_secrets(&error.to_string()) }),
         );
 
-        self.notes.unhealed.clear();
+        self.course.unhealed.clear();
         if let Some(cluster) = system.own_cluster()
             && let Some(failed) = cluster.finish_heals(&errors).await
         {
@@ -110,7 +111,7 @@ impl Run {
     /// Records that a heal failed, on `node` if that is known. `unhealed` are the faults that are still active.
     pub(in crate::run) fn log_failed_heal(&mut self, node: Option<String>, at: Time, unhealed: Vec<String>) {
         self.test.heal_failed = true;
-        self.notes.unhealed.clone_from(&unhealed);
+        self.course.unhealed.clone_from(&unhealed);
         self.node_log.append(NodeEvent::FailedHeal { node, at, unhealed });
     }
 }

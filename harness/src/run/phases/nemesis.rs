@@ -131,7 +131,7 @@ impl Run {
         match marks {
             Ok(marks) => {
                 let annotations = marks.end();
-                if let Some(plan) = &mut self.notes.plan {
+                if let Some(plan) = &mut self.course.plan {
                     for (index, mark) in annotations {
                         plan.faults.insert(index.min(plan.faults.len()), mark);
                     }

@@ -6,6 +6,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use growler_checker::finding::Note;
 use growler_nemesis::Roster;
 use growler_nemesis::plan::Outcome;
 use growler_results::verdict::node_events::{NodeEvent, ProbeRequest};
@@ -147,7 +148,7 @@ impl Run {
             () = self.interrupt.wait() => return,
             services = cluster.running_services() => services,
         };
-        let faults = self.notes.plan.iter().flat_map(|plan| &plan.faults);
+        let faults = self.course.plan.iter().flat_map(|plan| &plan.faults);
         // A `request` fault acts in the clients, so it may name a node that gets no requests.
         let hits =
             faults.filter(|fault| fault.outcome == Some(Outcome::Installed) && fault.fault != "request");
@@ -158,13 +159,13 @@ impl Run {
         let (nodes, others): (Vec<_>, Vec<_>) =
             services.iter().partition(|name| cluster.file().nodes.contains_key(*name));
         if !others.is_empty() {
-            self.notes.warnings.push(format!(
+            self.test.notes.push(Note::remark(format!(
                 "services that are not nodes got no fault: {}; if one holds data, add it as a node with `clients = false`",
                 others.iter().join(", ")
-            ));
+            )));
         }
         if !nodes.is_empty() {
-            self.notes.warnings.push(format!("no confirmed fault hit {}", nodes.iter().join(", ")));
+            self.test.notes.push(Note::remark(format!("no confirmed fault hit {}", nodes.iter().join(", "))));
         }
     }
 
@@ -174,16 +175,15 @@ impl Run {
         let Some(file) = self.spec.target.cluster() else { return };
         let has_foreign_agents = file.has_agents() && !file.is_ours();
         if file.shared_endpoint.is_some() && has_foreign_agents && !self.spec.faults.kinds.is_empty() {
-            self.notes.warnings.push(
-                "growler assumed that the cluster's endpoint leads to the processes that `pid` names"
-                    .to_owned(),
-            );
+            self.test.notes.push(Note::remark(
+                "growler assumed that the cluster's endpoint leads to the processes that `pid` names",
+            ));
         }
         if file.compose.is_some()
             && self.spec.faults.kinds.iter().any(|kind| kind == "kill" || kind == "restart")
         {
             let warning = "kills kept unsynced writes, since containers get no disk faults; a missing fsync goes unnoticed";
-            self.notes.warnings.push(warning.to_owned());
+            self.test.notes.push(Note::remark(warning));
         }
         if file.hides_replicas() {
             self.node_log.append(NodeEvent::ReplicasHidden);
@@ -193,7 +193,7 @@ impl Run {
                 None if file.backends().is_empty() => return,
                 None => "convergence was checked only through the nodes that take requests",
             };
-            self.notes.warnings.push(warning.to_owned());
+            self.test.notes.push(Note::remark(warning));
         }
     }
 }

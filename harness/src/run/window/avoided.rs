@@ -10,7 +10,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use growler_checker::finding::Note;
 use growler_clock::Moment;
+use growler_results::verdict::Reason;
 use growler_results::verdict::node_events::{Occasion, Round};
 use growler_workloads::workload::Mode;
 use tokio::task::JoinSet;
@@ -92,13 +94,13 @@ impl Run {
         }
         let (names, is_strong) = (names.join(", "), Mode::of(&self.spec.promise) == Mode::Strong);
         if is_strong {
-            self.notes
-                .warnings
-                .push(format!("requests kept failing at {names}, so the load went to the other endpoints"));
+            self.test.notes.push(Note::remark(format!(
+                "requests kept failing at {names}, so the load went to the other endpoints"
+            )));
         } else {
-            self.notes
-                .environment
-                .push(format!("no final reads were made, because requests kept failing at {names}"));
+            self.reasons.push(Reason::environment(format!(
+                "no final reads were made, because requests kept failing at {names}"
+            )));
         }
         is_strong
     }

@@ -17,7 +17,7 @@ use growler_results::exchanges;
 use growler_results::files::phase_kind::PhaseKind;
 use growler_results::history::read_history;
 use growler_results::run::RunFolder;
-use growler_results::verdict::{Results, Verdict};
+use growler_results::verdict::{Reason, Results, Verdict};
 use tokio::io::AsyncWriteExt;
 use tokio::process::Command;
 
@@ -57,20 +57,21 @@ impl Unchecked {
         let has_closed = run.close_files();
         let mut record = run.take_record();
         let unwritten = run.folder.write_json(&run.folder.test_json(), &record.test).err();
-        record.end.environment.extend(unwritten.as_ref().map(ToString::to_string));
+        record.end.reasons.extend(unwritten.as_ref().map(|error| Reason::environment(error.to_string())));
 
         let crash = record.end.crashed.first().map(|crash| format!("node {} has crashed", crash.node));
+        let defect = record.end.reasons.iter().find(|reason| reason.verdict == Verdict::Internal);
         Self {
             exchanges: run.exchanges(),
             folder: run.folder,
-            spent: run.notes.spent,
+            spent: run.course.spent,
             had_load: PhaseKind::Main.find(&record.test.timings).is_some(),
             had_outage,
-            was_capped: run.notes.cap.is_some(),
+            was_capped: run.course.cap.is_some(),
             lacks_files: !has_closed || unwritten.is_some(),
             had_alarm: record.load.alarm.is_some(),
-            unhealed: run.notes.unhealed,
-            fatal: crash.or_else(|| record.end.internal.first().cloned()),
+            unhealed: run.course.unhealed,
+            fatal: crash.or_else(|| Some(defect?.text.clone())),
             record,
         }
     }

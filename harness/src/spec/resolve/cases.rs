@@ -6,18 +6,13 @@
 use std::collections::BTreeSet;
 
 use anyhow::{anyhow, bail, ensure};
-use growler_results::baseline::{Gate, expand_case_pattern};
+use growler_results::baseline::{Gate, expand_case_pattern, is_pattern};
 use growler_workloads::builtin::api::{is_case, is_hazard, sweep_ids};
 use growler_workloads::case_plan::{CasePlan, Extent};
 use growler_workloads::dynamodb::transport::aws_host::is_aws_host;
 use wildmatch::WildMatch;
 
 use crate::spec::{API, TestOptions, sweep_of};
-
-/// Whether a value of `--case` is a pattern (it contains `*` or `{`), and not the id of one case.
-pub(crate) fn is_pattern(text: &str) -> bool {
-    text.contains(['*', '{'])
-}
 
 /// The ids of the sweep's cases that match an id or a pattern. Fails if the pattern is malformed or nothing matches.
 pub(crate) fn matching_cases(pattern: &str) -> anyhow::Result<BTreeSet<String>> {

@@ -1,13 +1,14 @@
 //! Tests of how exchanges get from the log to `exchanges.json`.
 
+use crate::judge::tests::Input;
+use crate::verdict::findings::run_report;
 use growler_checker::dynamodb::redaction::redact;
+use growler_checker::finding::{Facts, Finding};
 use growler_checker::history::{Event, EventType, History, Process};
-use growler_checker::verdict::{CheckResult, Validity};
 use serde_json::{Value, json};
 
 use super::ring::Ring;
 use super::*;
-use crate::verdict::Judgement;
 
 fn raw(api: &'static str, request: &Value, response: &Value) -> RawExchange {
     let (request, response) = (request.to_string().into(), Some(response.to_string().into()));
@@ -21,15 +22,10 @@ fn item(sk: u64) -> Value {
 /// Results with one finding, on item g1/0061, for each of these operations.
 fn violation(ops: &[u64]) -> Results {
     let finding = |op: &u64| Anomaly { key: Some("g1/0061".into()), ..Anomaly::claim("stale-read", &[*op]) };
-    let check = CheckResult {
-        valid: Validity::Invalid,
-        anomalies: ops.iter().map(finding).collect(),
-        ..CheckResult::valid()
-    };
-    Results::new(
-        &Judgement { checks: [("linearizable".to_owned(), check)].into(), ..Judgement::default() },
-        &|_, _| false,
-    )
+    let findings = ops.iter().map(|op| Finding::of(finding(op), Facts::Unstated));
+    let mut input = Input::default();
+    input.checked.evaluation.add_report("linearizable", run_report(findings));
+    input.results()
 }
 
 fn log(capacity: u64) -> ExchangeLog {

@@ -4,8 +4,9 @@ mod second_wait;
 mod story;
 mod supervised;
 
+use crate::verdict::findings::{run_finding, run_report};
 use Controller::{Agent, Commands, External, Local, Stack};
-use growler_checker::anomaly::{DIVERGED, LOST_WRITE, STALE_READ, UNAVAILABLE, admits};
+use growler_checker::anomaly::{DIVERGED, LOST_WRITE, STALE_READ, UNAVAILABLE};
 use growler_checker::finding::Finding;
 use growler_checker::finding::facts::eventual::EventualFacts;
 use growler_checker::finding::facts::run::RunFacts;
@@ -14,8 +15,8 @@ use growler_checker::verdict::Anomaly;
 use self::story::Failure::{Exits, Hangs, Rejects, Throttles};
 use self::story::{Story, at, busy, client_link, exit, failed_heal, intervention, period, shortage};
 use super::*;
+use crate::verdict::Verdict;
 use crate::verdict::node_events::{EndCause, ExitKind, Occasion, ProcessEnd, Reach};
-use crate::verdict::{Results, Verdict, run_finding, run_report};
 
 const CONTROLLERS: [Controller; 5] = [Local, Stack, Agent, Commands, External];
 const LATE: &str = "not-recovered";
@@ -127,10 +128,10 @@ fn reads_through_one_endpoint_can_show_divergence_but_not_convergence() {
         let finding =
             found.map(|name| run_finding(name, RunFacts::PlacementUnsettled { cell: None }, String::new()));
         let mut input = Story::new(Agent).with(NodeEvent::ReplicasHidden).input();
-        input.add_check(check, run_report(finding));
-        input.expectations.allow.extend(found.filter(|_| is_allowed).map(str::to_owned));
+        input.checked.evaluation.add_report(check, run_report(finding));
+        input.checked.expectations.allow.extend(found.filter(|_| is_allowed).map(str::to_owned));
 
-        assert_eq!(Results::decide(&input, &admits).verdict, verdict, "{check} {found:?} {is_allowed}");
+        assert_eq!(input.results().verdict, verdict, "{check} {found:?} {is_allowed}");
     }
 }
 
@@ -319,8 +320,8 @@ fn a_busy_machine_excuses_only_retryable_errors_in_its_own_period() {
         assert_eq!(story.outcome(), outcome, "{failure:?} {until}");
 
         let mut allowed = story.input();
-        allowed.expectations.expect.push(LATE.to_owned());
-        assert_eq!(Results::decide(&allowed, &admits).verdict, Verdict::Pass);
+        allowed.checked.expectations.expect.push(LATE.to_owned());
+        assert_eq!(allowed.results().verdict, Verdict::Pass);
     }
 }
 
@@ -448,8 +449,8 @@ fn a_failed_heal_excuses_neither_wrong_data_nor_an_earlier_partition() {
         (unavailable(40), false),
     ] {
         let mut input = Story::new(Agent).fault(10, Reach::Cluster).with(failed_heal("n1", 50)).input();
-        input.add_check("check", run_report([finding.clone()]));
+        input.checked.evaluation.add_report("check", run_report([finding.clone()]));
         let expected = if stands { Verdict::Violation } else { Verdict::Environment };
-        assert_eq!(Results::decide(&input, &admits).verdict, expected, "{finding:?}");
+        assert_eq!(input.results().verdict, expected, "{finding:?}");
     }
 }

@@ -2,15 +2,16 @@
 
 use std::time::Duration;
 
-use growler_checker::anomaly::admits;
-
 use self::Failure::{Exits, Hangs, LostTable, Rejects, Throttles};
+use crate::RecordedRun;
+use crate::judge::Checked;
+use crate::judge::tests::Input;
 use crate::verdict::busy_time::BusyPeriod;
 use crate::verdict::errors::*;
 use crate::verdict::node_events::Controller::{Agent, Local, Stack};
 use crate::verdict::node_events::*;
 use crate::verdict::nodes::*;
-use crate::verdict::{OpCounts, Results, RunEnd, VerdictInput};
+use crate::verdict::{OpCounts, Reason, Results};
 
 const NODES: [&str; 3] = ["n1", "n2", "n3"];
 
@@ -131,19 +132,19 @@ impl Story {
     }
 
     /// The input of the verdict. `service` makes a round trip through JSON, as it does for `growler check`.
-    pub(super) fn input(&self) -> VerdictInput {
+    pub(super) fn input(&self) -> Input {
         let NodeVerdict { crashes: crashed, service, environment, notes, .. } = self.judged();
-        VerdictInput {
-            stats: OpCounts { ops: 1, ok: 1, ..OpCounts::default() },
-            run: Some(RunEnd { crashed, environment, ..RunEnd::default() }),
-            service: serde_json::from_value(serde_json::json!(service)).unwrap(),
-            run_notes: notes,
-            ..VerdictInput::default()
-        }
+        let mut run = RecordedRun::default();
+        run.end.crashed = crashed;
+        run.end.reasons.extend(environment.into_iter().map(Reason::environment));
+        run.test.service = serde_json::from_value(serde_json::json!(service)).unwrap();
+        run.test.notes = notes;
+        let outcomes = OpCounts { ops: 1, ok: 1, ..OpCounts::default() }.into();
+        Input { checked: Checked { outcomes, ..Checked::default() }, run: Some(run) }
     }
 
     pub(super) fn results(&self) -> Results {
-        Results::decide(&self.input(), &admits)
+        self.input().results()
     }
 
     /// The names of the anomalies found, or the verdict if there are none.

@@ -84,7 +84,7 @@ fn crashes_count_as_checked_only_if_each_end_has_a_known_cause() {
         let quiet = Story::new(Local).with(end);
 
         for story in [quiet.clone(), quiet.fault(40, Reach::Cluster)] {
-            let is_checked = story.input().reports()["crashes"].unchecked.is_none();
+            let is_checked = story.results().checks["crashes"].unchecked().is_none();
             assert_eq!(is_checked, cause != EndCause::Unknown, "{cause:?}");
         }
     }
@@ -94,10 +94,10 @@ fn crashes_count_as_checked_only_if_each_end_has_a_known_cause() {
 fn a_restart_with_an_unknown_status_passes_if_crashes_are_allowed() {
     let [end, _] = ends(&EndCause::Unknown);
     let mut input = Story::new(Local).with(end).input();
-    assert!(Results::decide(&input, &admits).reasons[0].contains("only Linux 6.15 or later can tell"));
+    assert!(input.results().reasons[0].contains("only Linux 6.15 or later can tell"));
 
-    input.expectations.allow.push(CRASH.to_owned());
-    let results = Results::decide(&input, &admits);
+    input.checked.expectations.allow.push(CRASH.to_owned());
+    let results = input.results();
     assert_eq!(results.verdict, Verdict::Pass);
     assert!(results.notes.concat().contains("n1 lost its process `db`"), "{:?}", results.notes);
 }

@@ -1,20 +1,66 @@
-//! Notes for a run with anomalies: which kinds of observation are wrong, and which anomalies were allowed.
+//! The notes that are shown with a verdict, and do not affect it.
 //!
 //! If a server is wrong in one respect, the user needs to know whether the rest is right. Allowed anomalies are counted, so
 //! that an increase is noticed.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use growler_checker::finding::Finding;
+use growler_checker::Evaluation;
+use growler_checker::accounting::final_coverage::FinalCoverage;
+use growler_checker::evaluation::with_run;
+use growler_checker::finding::{Finding, Note, NoteKind};
 use growler_checker::verdict::stats::{Stat, Stats};
 use growler_checker::verdict::{Facets, Report, Validity};
 
-use super::findings::total;
+use super::Checked;
+use super::run_checks::RunChecks;
+use crate::files::contents::RecordedRun;
 use crate::text::words::{count, counted, join_and};
+use crate::verdict::findings::total;
+use crate::verdict::{Expectations, figures};
+
+pub(super) const OTHER_MODELS: &str =
+    "the run's baseline was not applied: it holds for another data model or consistency model";
+
+/// The notes that the run recorded. The one on unwatched nodes is shown with the check `crashes` instead.
+pub(super) fn of_run(run: &RecordedRun) -> impl Iterator<Item = Note> {
+    run.test.notes.iter().filter(|note| note.kind != NoteKind::NodesNotWatched).cloned()
+}
+
+/// The notes of the checks in `whole`, what an early end of the load left untested, and details of violations.
+pub(super) fn of_checks(
+    checked: &Checked,
+    whole: &Evaluation,
+    run_checks: &RunChecks,
+    run: Option<&RecordedRun>,
+) -> Vec<Note> {
+    let ok = checked.outcomes.counts().ok;
+    // Most bare histories have keys without a final read. Omit the note about them if the verdict is a violation anyway.
+    let is_refuted = whole.validity() == Validity::Invalid && checked.expectations == Expectations::default();
+    let bare =
+        (is_refuted && run.is_none()).then(|| with_run(whole.clone(), ok, Some(FinalCoverage::default())));
+    let whole = bare.as_ref().unwrap_or(whole);
+
+    let mut notes: Vec<Note> = whole.notes().cloned().collect();
+    if run_checks.permits_crashes {
+        notes.extend(run_checks.service.unknown_restarts.iter().map(Note::remark));
+    }
+    let reports = &checked.evaluation.reports;
+    let is_about_data = |name: &&String| !["recovery", "crashes", figures::CHECK].contains(&name.as_str());
+    let mut about_data = whole.reports.iter().filter(|(name, _)| is_about_data(name)).peekable();
+    let is_idle = about_data.peek().is_some() && about_data.all(|(_, report)| report.unchecked.is_some());
+    if is_idle && ok > 0 && whole.vacuity().is_none() {
+        notes.push(Note::new(NoteKind::BlindSpot, "no check had anything to examine"));
+    }
+    notes.extend(run.and_then(|run| run.end.coverage.untested_by_cut()).map(Note::remark));
+    notes.extend(reports.values().filter_map(facets).map(|text| Note::new(NoteKind::Detail, text)));
+    notes.extend(reports.values().filter_map(ignores_conditions).map(Note::remark));
+    notes
+}
 
 /// A note that says whether reads, conditions and returned item images are each wrong, undecided or right when checked
 /// separately. `None` unless the check is invalid and examined at least two of these kinds.
-pub(super) fn facets(check: &Report) -> Option<String> {
+fn facets(check: &Report) -> Option<String> {
     let Facets { reads, conditions, images } = check.facets.filter(|_| check.valid == Validity::Invalid)?;
     let all = check.stats.number(Stat::KEYS).unwrap_or_default();
     let conditions_seen =
@@ -58,7 +104,7 @@ const HELD_FOR_EACH_REFUSED: u64 = 20;
 
 /// A note that the server seems to ignore conditions altogether. `None` unless conditions were found wrong, and at least
 /// `HELD_FOR_EACH_REFUSED` passed for each one that was rejected.
-pub(super) fn ignores_conditions(check: &Report) -> Option<String> {
+fn ignores_conditions(check: &Report) -> Option<String> {
     let is_wrong = check.facets?.conditions.valid == Validity::Invalid;
     let (held, refused) =
         (check.stats.number(Stat::CONDITIONS_HELD)?, check.stats.number(Stat::CONDITIONS_REFUSED)?);

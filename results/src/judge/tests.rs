@@ -1,56 +1,73 @@
 //! The verdict for each kind of input.
 
-use growler_checker::anomaly::{NODE_CRASHED, NOT_RECOVERED};
-use growler_checker::verdict::{Anomaly, Validity};
+use growler_checker::anomaly::{NODE_CRASHED, NOT_RECOVERED, SLO_MISSED, STALE_READ};
+use growler_checker::finding::{Facts, NoteKind, Verification};
+use growler_checker::sensitivity::{Sensitivity, Tally};
+use growler_checker::verdict::{Anomaly, Facets, Report, Share, Validity};
 
 use super::*;
-use crate::verdict::{Coverage, Crash, Ending, FaultCoverage, RecoveryMiss, Refused};
-use growler_checker::sensitivity::{Sensitivity, Tally};
-use growler_checker::verdict::{Facets, Share};
+use crate::verdict::findings::run_report;
+use crate::verdict::{
+    Coverage, Crash, Ending, FaultCoverage, OpCounts, RecoveryMiss, Refused, RunEnd, figures,
+};
 
-fn check(kinds: &[&str]) -> CheckResult {
-    let anomalies = kinds.iter().map(|kind| anomaly(kind, "it showed".to_owned())).collect();
-    let valid = if kinds.is_empty() { Validity::Valid } else { Validity::Invalid };
-    CheckResult { valid, anomalies, ..CheckResult::valid() }
+/// A checked history and its run.
+#[derive(Default)]
+pub(crate) struct Input {
+    pub(crate) checked: Checked,
+    pub(crate) run: Option<RecordedRun>,
 }
 
-fn anomaly(kind: &str, explanation: String) -> Anomaly {
-    Anomaly { explanation, ..Anomaly::claim(kind, &[]) }
+impl Input {
+    pub(crate) fn results(&self) -> Results {
+        judge_findings(&self.checked, self.run.as_ref()).results(self.run.as_ref())
+    }
+
+    fn end(&mut self) -> &mut RunEnd {
+        &mut self.run.get_or_insert_default().end
+    }
+
+    fn linearizable(&mut self) -> &mut Report {
+        self.checked.evaluation.reports.get_mut("linearizable").unwrap()
+    }
+
+    fn with_counts(mut self, counts: OpCounts) -> Self {
+        self.checked.outcomes = counts.into();
+        self
+    }
 }
 
-fn found(kinds: &[&str]) -> Judgement {
-    let stats = OpCounts { ops: 900, ok: 900, ..OpCounts::default() };
-    Judgement { checks: [("linearizable".to_owned(), check(kinds))].into(), stats, ..Judgement::default() }
-}
-
-fn undecided(mut input: Judgement) -> Judgement {
-    let unknown = CheckResult {
-        valid: Validity::Unknown,
-        unknown: vec!["key k1: 9 steps were not enough".to_owned()],
-        ..check(&[])
-    };
-    input.checks.insert("sessions".to_owned(), unknown);
+fn found(kinds: &[&str]) -> Input {
+    let anomaly = |kind| Anomaly { explanation: "it showed".to_owned(), ..Anomaly::claim(kind, &[]) };
+    let findings = kinds.iter().map(|kind| Finding::of(anomaly(kind), Facts::Unstated));
+    let mut input = Input::default().with_counts(OpCounts { ops: 900, ok: 900, ..OpCounts::default() });
+    input.checked.evaluation.add_report("linearizable", run_report(findings));
     input
 }
 
-fn expecting(mut input: Judgement, allow: &[&str], expect: &[&str]) -> Judgement {
+fn undecided(mut input: Input) -> Input {
+    input.checked.evaluation.add_report("sessions", Report::undecided("key k1: 9 steps were not enough"));
+    input
+}
+
+fn expecting(mut input: Input, allow: &[&str], expect: &[&str]) -> Input {
     let owned = |names: &[&str]| names.iter().map(|n| (*n).to_owned()).collect();
-    input.expectations = Expectations { allow: owned(allow), expect: owned(expect) };
+    input.checked.expectations = Expectations { allow: owned(allow), expect: owned(expect) };
     input
 }
 
-fn covering(mut input: Judgement) -> Judgement {
+fn covering(mut input: Input) -> Input {
     let kill = FaultCoverage { installed: 2, invoked: 900, unreached: 0 };
     let faults = [("kill".to_owned(), kill)].into();
     let coverage = Coverage { min_ok: 500, faults, ..Coverage::default() };
-    input.run = Some(RunEnd { coverage, ..RunEnd::default() });
+    input.end().coverage = coverage;
     input
 }
 
 /// A run that covered enough, with a change applied.
-fn of_run(kinds: &[&str], change: impl FnOnce(&mut RunEnd)) -> Judgement {
+fn of_run(kinds: &[&str], change: impl FnOnce(&mut RunEnd)) -> Input {
     let mut input = covering(found(kinds));
-    change(input.run.as_mut().unwrap());
+    change(input.end());
     input
 }
 
@@ -58,9 +75,9 @@ fn crash() -> Crash {
     Crash { node: "n1".to_owned(), at_ns: 0, reason: "gone".to_owned() }
 }
 
-/// `nonlinearizable` is the parent of `stale-read`.
-fn verdict(input: &Judgement) -> (Verdict, Vec<String>) {
-    judge(input, &|parent, child| parent == "nonlinearizable" && child == "stale-read")
+fn verdict(input: &Input) -> (Verdict, Vec<String>) {
+    let results = input.results();
+    (results.verdict, results.reasons)
 }
 
 #[test]
@@ -83,10 +100,11 @@ fn an_anomaly_is_a_violation_reported_once_per_name() {
 #[test]
 fn an_anomaly_that_is_not_proven_is_a_defect_and_no_violation() {
     let unproven = |kinds: &[&str], indexes: &[usize]| {
-        let indexes = indexes.iter().copied().collect();
         let mut input = found(kinds);
-        input.unproven.insert("linearizable".to_owned(), indexes);
-        input.internal.push("its certificate proves nothing".to_owned());
+        for &at in indexes {
+            input.linearizable().findings[at].verification = Verification::Refuted;
+        }
+        input.checked.evaluation.defects.push("its certificate proves nothing".to_owned());
         verdict(&input)
     };
     assert_eq!(unproven(&["stale-read"], &[0]).0, Verdict::Internal);
@@ -98,7 +116,7 @@ fn an_anomaly_that_is_not_proven_is_a_defect_and_no_violation() {
 #[test]
 fn a_failed_check_without_an_anomaly_is_a_violation() {
     let mut input = found(&[]);
-    input.checks.insert("sessions".to_owned(), CheckResult { valid: Validity::Invalid, ..check(&[]) });
+    input.checked.evaluation.add_report("sessions", Report { valid: Validity::Invalid, ..Report::valid() });
     assert_eq!(verdict(&input), (Verdict::Violation, vec!["the check sessions failed".to_owned()]));
 }
 
@@ -112,9 +130,9 @@ fn an_allowed_anomaly_or_a_child_of_one_is_no_failure() {
 }
 
 /// A check of items with these anomalies, which checked `left` of its `reads`.
-fn of_items(kinds: &[&str], reads: u64, left: u64) -> Judgement {
+fn of_items(kinds: &[&str], reads: u64, left: u64) -> Input {
     let mut input = found(kinds);
-    let check = input.checks.get_mut("linearizable").unwrap();
+    let check = input.linearizable();
     let mut facets = Facets::RIGHT;
     facets.images = Share { valid: Validity::Invalid, keys: 2 };
     check.facets = Some(facets);
@@ -132,20 +150,19 @@ fn what_is_left_beside_an_allowed_anomaly_must_be_judged_and_be_enough() {
     let reason = "only 49 of 100 reads remain to be checked beside the allowed anomalies".to_owned();
     assert_eq!(allowed(run(100, 49)), (Verdict::Vacuous, vec![reason]));
     let mut input = of_items(&["stale-read"], 100, 100);
-    input.checks.get_mut("linearizable").unwrap().unknown.push("key k1: too hard".to_owned());
+    input.linearizable().unknown.push("key k1: too hard".to_owned());
     let reason = "the check linearizable could not decide all of it: key k1: too hard".to_owned();
-    assert_eq!(allowed(input.clone()), (Verdict::Unknown, vec![reason]));
     assert_eq!(verdict(&input).0, Verdict::Violation, "what was refuted is refuted");
+    assert_eq!(allowed(input), (Verdict::Unknown, vec![reason]));
 }
 
 #[test]
 fn a_server_that_is_wrong_in_one_thing_is_reported_as_such() {
     let note = "checked separately: images are wrong on 2 keys; reads and conditions are right on all \
                 9 keys";
-    assert_eq!(of_items(&["stale-read"], 100, 100).all_notes(), [note]);
-    let input =
-        expecting(of_items(&["stale-read", "stale-read", "lost-write"], 9, 9), &["nonlinearizable"], &[]);
-    let results = Results::new(&input, &|parent, child| parent == "nonlinearizable" && child == "stale-read");
+    assert_eq!(of_items(&["stale-read"], 100, 100).results().notes, [note]);
+    let input = expecting(of_items(&["stale-read", "stale-read", "lost-write"], 9, 9), &["stale-read"], &[]);
+    let results = input.results();
     assert_eq!(results.notes, [note, "allowed or expected: 2 stale-read"]);
     assert_eq!(results.allowed, ["stale-read"]);
     let findings = results.worth_telling(&results.checks["linearizable"]);
@@ -155,11 +172,11 @@ fn a_server_that_is_wrong_in_one_thing_is_reported_as_such() {
 #[test]
 fn of_thousands_of_anomalies_the_first_of_each_key_are_listed_and_all_are_counted() {
     let mut input = found(&["stale-image"; 3_000]);
-    let anomalies = &mut input.checks.get_mut("linearizable").unwrap().anomalies;
+    let findings = &mut input.linearizable().findings;
     let key = |at: usize| format!("k{}", at / 300).as_str().into();
-    anomalies.iter_mut().enumerate().for_each(|(at, anomaly)| anomaly.key = Some(key(at)));
-    anomalies[2_600].kind = "lost-write".to_owned();
-    let results = Results::new(&input, &|_, _| false);
+    findings.iter_mut().enumerate().for_each(|(at, finding)| finding.anomaly.key = Some(key(at)));
+    findings[2_600].anomaly.kind = "lost-write".to_owned();
+    let results = input.results();
     let check = &results.checks["linearizable"];
     let of = |at| check.anomalies.iter().filter(|anomaly| anomaly.key == Some(key(at))).count();
     assert_eq!((of(0), of(2_999)), (100, 100));
@@ -199,7 +216,7 @@ fn late_recovery_and_crashes_are_violations_and_can_be_expected() {
          21.300 s",
     ];
     assert_eq!(verdict(&input), (Verdict::Violation, expected.map(String::from).to_vec()));
-    assert_eq!(input.all_checks()["recovery"].valid, Validity::Invalid);
+    assert_eq!(input.results().checks["recovery"].valid, Validity::Invalid);
     assert_eq!(verdict(&expecting(input, &[NODE_CRASHED], &[NOT_RECOVERED])).0, Verdict::Pass);
 }
 
@@ -217,13 +234,13 @@ fn keys_without_a_final_answer_are_reported_as_vacuous_or_not_recovered() {
         )
     };
     assert_eq!(verdict(&ending(5, true)), (Verdict::Pass, Vec::new()));
-    assert_eq!(ending(5, true).all_notes(), [format!("blind spot: {}", sentence(5))]);
+    assert_eq!(ending(5, true).results().notes, [format!("blind spot: {}", sentence(5))]);
     assert_eq!(verdict(&ending(6, false)), (Verdict::Vacuous, vec![sentence(6)]));
-    assert_eq!(ending(6, false).all_notes(), Vec::<String>::new());
+    assert_eq!(ending(6, false).results().notes, Vec::<String>::new());
     let red = format!("{NOT_RECOVERED}: {}", sentence(6));
     assert_eq!(verdict(&ending(6, true)), (Verdict::Violation, vec![red]));
     let mut interrupted = ending(6, true);
-    interrupted.run.as_mut().unwrap().interrupted = Some("interrupted during final reads".to_owned());
+    interrupted.end().reasons.push(Reason::new(Verdict::Interrupted, "interrupted during final reads"));
     assert_eq!(verdict(&interrupted).0, Verdict::Interrupted);
 }
 
@@ -285,7 +302,7 @@ fn a_sensitivity_below_its_floor_makes_a_run_vacuous() {
     assert_eq!(vacuous, Verdict::Vacuous);
     assert!(reasons.len() == 1 && reasons[0].contains("60 of 90 stale-read"), "{reasons:?}");
     let mut input = held_to(0.7);
-    input.run.as_mut().unwrap().crashed.push(crash());
+    input.end().crashed.push(crash());
     assert_eq!(verdict(&input).0, Verdict::Violation);
 }
 
@@ -304,32 +321,30 @@ fn the_gravest_verdict_wins_and_all_reasons_are_reported() {
     assert_eq!(verdict(&input).1.len(), 2, "it is vacuous as well");
     let mut seen = vec![verdict(&input).0];
     let mut then = |change: &dyn Fn(&mut RunEnd)| {
-        change(input.run.as_mut().unwrap());
+        change(input.end());
         seen.push(verdict(&input).0);
     };
-    then(&|run| run.environment.push("n4 went away".to_owned()));
-    then(&|run| run.interrupted = Some("interrupted during the main phase".to_owned()));
-    then(&|run| run.internal.push("a worker panicked".to_owned()));
+    then(&|run| run.reasons.push(Reason::environment("n4 went away")));
+    then(&|run| run.reasons.push(Reason::new(Verdict::Interrupted, "interrupted during the main phase")));
+    then(&|run| run.reasons.push(Reason::internal("a worker panicked")));
     then(&|run| run.crashed.push(crash()));
     let order =
         [Verdict::Unknown, Verdict::Environment, Verdict::Interrupted, Verdict::Internal, Verdict::Violation];
     assert_eq!(seen, order);
     assert_eq!(verdict(&input).1.len(), 5);
     let rest = [Verdict::Unknown, Verdict::Environment, Verdict::Interrupted, Verdict::Internal];
-    assert_eq!(outranked(&input, &|_, _| false), rest, "none of them is hidden by the violation");
-    assert_eq!(outranked(&found(&["stale-read"]), &|_, _| false), []);
+    assert_eq!(input.results().also, rest, "none of them is hidden by the violation");
+    assert_eq!(found(&["stale-read"]).results().also, []);
     assert_eq!(verdict(&input).1[2], "interrupted during the main phase");
 }
 
 #[test]
 fn a_bare_history_without_an_ok_operation_is_vacuous() {
-    let mut input = found(&[]);
-    input.stats = OpCounts { ops: 3, ok: 0, fail: 2, info: 1 };
+    let input = found(&[]).with_counts(OpCounts { ops: 3, ok: 0, fail: 2, info: 1 });
     let reason = "no operation was ok: nothing was tested".to_owned();
     assert_eq!(verdict(&input), (Verdict::Vacuous, vec![reason]));
-    input.stats = OpCounts::default();
-    assert_eq!(verdict(&input).0, Verdict::Vacuous);
-    let refuted = Judgement { stats: input.stats, ..found(&["stale-read"]) };
+    assert_eq!(verdict(&input.with_counts(OpCounts::default())).0, Verdict::Vacuous);
+    let refuted = found(&["stale-read"]).with_counts(OpCounts::default());
     assert_eq!(verdict(&refuted).0, Verdict::Violation);
 }
 
@@ -337,26 +352,26 @@ fn a_bare_history_without_an_ok_operation_is_vacuous() {
 fn an_interrupted_run_is_not_held_to_what_the_whole_would_have_covered() {
     let cut = |run: &mut RunEnd| {
         run.coverage.faults = [("kill".to_owned(), FaultCoverage::default())].into();
-        run.interrupted = Some("interrupted during main".to_owned());
+        run.reasons.push(Reason::new(Verdict::Interrupted, "interrupted during main"));
     };
     let expected = (Verdict::Interrupted, vec!["interrupted during main".to_owned()]);
     assert_eq!(verdict(&of_run(&[], cut)), expected);
     assert_eq!(verdict(&expecting(of_run(&[], cut), &[], &["stale-read"])), expected);
     assert_eq!(verdict(&of_run(&["stale-read"], cut)).0, Verdict::Violation);
-    let unrecorded = |kinds| Judgement { run: Some(RunEnd::unrecorded()), ..found(kinds) };
+    let unrecorded = |kinds| of_run(kinds, |run| *run = RunEnd::unrecorded());
     assert_eq!(verdict(&unrecorded(&[])).0, Verdict::Interrupted);
     assert_eq!(verdict(&unrecorded(&["stale-read"])).0, Verdict::Violation);
 }
 
 #[test]
 fn a_run_that_did_not_happen_shows_no_checks_and_says_only_why() {
-    let with = |change: fn(&mut RunEnd)| Judgement { stats: OpCounts::default(), ..of_run(&[], change) };
-    let unreachable = with(|run| run.environment.push("nobody answers".to_owned()));
+    let with = |change: fn(&mut RunEnd)| of_run(&[], change).with_counts(OpCounts::default());
+    let unreachable = with(|run| run.reasons.push(Reason::environment("nobody answers")));
     assert_eq!(verdict(&unreachable), (Verdict::Environment, vec!["nobody answers".to_owned()]));
-    assert!(unreachable.all_checks().is_empty());
+    assert!(unreachable.results().checks.is_empty());
     let died = with(|run| run.crashed.push(crash()));
     assert_eq!(verdict(&died).0, Verdict::Violation);
-    assert_eq!(died.all_checks().len(), 1);
+    assert_eq!(died.results().checks.len(), 1);
     assert_eq!(verdict(&with(|_| ())).0, Verdict::Vacuous, "nothing happened, and nothing says why");
 }
 
@@ -365,7 +380,7 @@ fn a_run_that_did_not_happen_shows_no_checks_and_says_only_why() {
 fn a_run_that_was_refused_says_only_why_and_what_it_found() {
     let refused = |kinds| {
         of_run(kinds, |run| {
-            run.usage.push("it refuses UpdateItem".to_owned());
+            run.reasons.push(Reason::usage("it refuses UpdateItem"));
             run.coverage.min_ok = 1_000;
         })
     };
@@ -374,17 +389,64 @@ fn a_run_that_was_refused_says_only_why_and_what_it_found() {
 }
 
 #[test]
-fn the_verdict_of_an_older_growler_still_counts() {
+fn a_stored_reason_of_any_verdict_counts() {
     for stored in [Verdict::Vacuous, Verdict::Environment, Verdict::Interrupted, Verdict::Violation] {
-        let input = of_run(&[], |run| run.told = vec![(stored, "judged before".to_owned())]);
+        let input = of_run(&[], |run| run.reasons.push(Reason::after_load(stored, "judged before")));
         assert_eq!(verdict(&input), (stored, vec!["judged before".to_owned()]));
     }
 }
 
 #[test]
 fn crashes_are_not_checked_where_no_node_was_watched() {
-    let unwatched = of_run(&[], |end| end.notes.push(RunEnd::UNWATCHED.to_owned()));
-    assert_eq!(unwatched.all_checks()["crashes"].unchecked(), Some(RunEnd::UNWATCHED));
-    assert!(unwatched.all_notes().is_empty());
-    assert_eq!(of_run(&[], |_| ()).all_checks()["crashes"].unchecked(), None);
+    let mut unwatched = of_run(&[], |_| ());
+    unwatched.run.as_mut().unwrap().test.notes.push(Note::new(NoteKind::NodesNotWatched, RunEnd::UNWATCHED));
+    assert_eq!(unwatched.results().checks["crashes"].unchecked(), Some(RunEnd::UNWATCHED));
+    assert!(unwatched.results().notes.is_empty());
+    assert_eq!(of_run(&[], |_| ()).results().checks["crashes"].unchecked(), None);
+}
+
+#[test]
+fn a_late_failure_is_a_further_reason() {
+    for (input, verdict, also) in [
+        (found(&[]), Verdict::Environment, vec![]),
+        (found(&["stale-read"]), Verdict::Violation, vec![Verdict::Environment]),
+        (expecting(found(&[]), &[], &["stale-read"]), Verdict::Violation, vec![Verdict::Environment]),
+    ] {
+        let mut judgement = judge_findings(&input.checked, None);
+        judgement.late.push(Reason::environment("the disk is full"));
+        let results = judgement.results(None);
+        assert_eq!((results.verdict, results.also), (verdict, also));
+    }
+}
+
+#[test]
+fn an_expected_anomaly_is_missing_only_if_its_check_finished() {
+    use Verdict::{Environment, Interrupted, Unknown, Vacuous, Violation};
+    type Change = fn(&mut Input);
+    fn unchecked() -> Report {
+        Report { unchecked: Some(String::new()), ..Report::valid() }
+    }
+
+    // The verdicts if the run expects a stale read, a missed objective or a crash.
+    let rows: [(Change, [Verdict; 3]); 7] = [
+        (|_| (), [Violation; 3]),
+        (|input| *input.linearizable() = Report::undecided("late"), [Unknown, Violation, Violation]),
+        (
+            |input| input.checked.evaluation.add_report(figures::CHECK, unchecked()),
+            [Violation, Unknown, Violation],
+        ),
+        (|input| *input.end() = RunEnd::unrecorded(), [Interrupted; 3]),
+        (|input| input.end().reasons.push(Reason::environment("unreachable")), [Environment; 3]),
+        (|input| input.checked.unfinished.push(Reason::new(Unknown, "no memory")), [Unknown; 3]),
+        (|input| input.checked.outcomes = OpCounts { ops: 1, ..OpCounts::default() }.into(), [Vacuous; 3]),
+    ];
+
+    for (row, (change, verdicts)) in rows.into_iter().enumerate() {
+        for (name, verdict) in [STALE_READ, SLO_MISSED, NODE_CRASHED].into_iter().zip(verdicts) {
+            let mut input = expecting(of_run(&[], |run| *run = RunEnd::default()), &[], &[name]);
+            input.checked.evaluation.add_report(figures::CHECK, Report::valid());
+            change(&mut input);
+            assert_eq!(input.results().verdict, verdict, "row {row}, {name}");
+        }
+    }
 }

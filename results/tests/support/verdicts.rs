@@ -1,0 +1,33 @@
+//! Decides verdicts, as the commands do.
+
+use growler_checker::history::Event;
+use growler_checker::verdict::Report;
+use growler_results::judge::{Checked, judge_findings};
+use growler_results::verdict::outcomes::Outcomes;
+use growler_results::verdict::{Results, RunEnd};
+use growler_results::{RecordedRun, TestFile};
+
+/// A history without operations, of which these checks reported.
+pub(crate) fn checked(reports: impl IntoIterator<Item = (String, impl Into<Report>)>) -> Checked {
+    let mut checked = Checked::default();
+    for (check, report) in reports {
+        checked.evaluation.add_report(&check, report.into());
+    }
+    checked
+}
+
+pub(crate) fn outcomes(events: &[Event]) -> Outcomes {
+    let mut outcomes = Outcomes::default();
+    outcomes.add(events, |_, _| false);
+    outcomes
+}
+
+/// The results of a history without a run.
+pub(crate) fn results_of(checked: &Checked) -> Results {
+    judge_findings(checked, None).results(None)
+}
+
+pub(crate) fn results_of_run(checked: &Checked, test: &TestFile, end: RunEnd) -> Results {
+    let run = RecordedRun { test: test.clone(), end, ..RecordedRun::default() };
+    judge_findings(checked, Some(&run)).results(Some(&run))
+}
