@@ -1,9 +1,12 @@
-//! Held connects as evidence of a partition, with real proxies.
+//! What is evidence of a partition: held connects, with real proxies, and counts that arrive late.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use growler_nemesis::cluster::{CLIENTS, Cluster, Network, NodeName};
+use async_trait::async_trait;
+use growler_nemesis::cluster::{CLIENTS, Cluster, ClusterError, Grudge, Impairments, Network, NodeName};
 use growler_nemesis::stage::Stage;
 use growler_nemesis::{Link, PlannedFault, ProxyNetwork, fault};
 use serde_json::json;
@@ -71,4 +74,65 @@ async fn held_connects_count_only_between_nodes_that_have_used_their_link() {
     let _peer = cluster.connect("n1").await;
     cluster.counts("n1->n2", "connects_held", 2).await;
     assert!(second.evidence(&stage).await.shows);
+}
+
+/// A network that learns of its drops only when a fault ends, as agents do if the fault is short.
+#[derive(Default)]
+struct LateCounts(AtomicU64);
+
+impl Cluster for LateCounts {
+    fn nodes(&self) -> Vec<NodeName> {
+        vec!["n1".to_owned(), "n2".to_owned()]
+    }
+
+    fn network(&self) -> Option<&dyn Network> {
+        Some(self)
+    }
+}
+
+#[async_trait]
+impl Network for LateCounts {
+    async fn set_grudge(&self, grudge: &Grudge) -> Result<(), ClusterError> {
+        self.0.fetch_add(grudge.is_empty().into(), Ordering::Relaxed);
+        Ok(())
+    }
+
+    async fn set_delay(&self, _: &Grudge, _: u64) -> Result<(), ClusterError> {
+        Ok(())
+    }
+
+    async fn set_impairments(&self, all: &Impairments) -> Result<(), ClusterError> {
+        self.0.fetch_add(all.is_empty().into(), Ordering::Relaxed);
+        Ok(())
+    }
+
+    fn sees_packets(&self) -> bool {
+        true
+    }
+
+    fn counters(&self) -> BTreeMap<String, BTreeMap<String, u64>> {
+        let counts =
+            ["bytes_dropped", "packets_lost"].map(|name| (name.to_owned(), self.0.load(Ordering::Relaxed)));
+        [("n1->n2".to_owned(), counts.into())].into()
+    }
+}
+
+#[tokio::test]
+async fn what_is_counted_during_the_heal_is_evidence_and_nothing_later() {
+    let links = json!({ "n2": ["n1"] });
+    for (kind, detail, counter) in [
+        ("partition", json!({ "grudge": links }), "bytes_dropped"),
+        ("packet", json!({ "links": links, "loss": 0.5 }), "packets_lost"),
+    ] {
+        let cluster = Arc::new(LateCounts::default());
+        let stage = Stage::new(cluster.clone(), Arc::new(|| 0));
+        let planned = PlannedFault { fault: kind.to_owned(), detail, ..PlannedFault::default() };
+        let (_, mut fault) = fault::build(0, &planned).unwrap();
+        fault.inject(&stage).await.unwrap();
+        assert!(fault.heal(&stage).await.is_empty());
+
+        cluster.0.fetch_add(10, Ordering::Relaxed);
+        let evidence = fault.evidence(&stage).await;
+        assert!(evidence.shows && evidence.value[counter] == 1, "{evidence:?}");
+    }
 }

@@ -5,6 +5,7 @@ mod identity;
 mod logs;
 mod several;
 mod slow_starts;
+mod traffic;
 
 use std::fs;
 use std::io::{BufRead, BufReader, Write};

@@ -79,6 +79,8 @@ impl Host {
     /// None unless the driver has asked for reports.
     pub(super) async fn take_traffic(&self) -> Option<TrafficReport> {
         if !self.is_tracing.load(Ordering::Relaxed) {
+            // Or they would count for a later fault.
+            self.firewall.take_dropped();
             return None;
         }
 
@@ -114,7 +116,12 @@ impl Host {
             Request::Pause => self.service.pause().await?,
             Request::Filter(filter) => self.firewall.set(filter).await?,
             Request::Trace(is_on) => self.is_tracing.store(is_on, Ordering::Relaxed),
+            Request::ReportTraffic => (),
             Request::Skew(setting) => self.clock.skew(setting).await?,
+            Request::Heal(Effect::Filtered) => {
+                self.firewall.read_counters().await;
+                self.heal(Effect::Filtered).await?;
+            }
             Request::Heal(effect) => self.heal(effect).await?,
         }
         Ok(Response::Done)

@@ -13,7 +13,7 @@ use crate::cluster::{ClockSetting, NodeName};
 use crate::platform::server_watch::{EndCause, ServerEnd};
 
 /// Both sides must have the same. Raise the protocol's number when a message changes.
-pub(super) const VERSION: &str = concat!(env!("CARGO_PKG_VERSION"), " (protocol 9)");
+pub(super) const VERSION: &str = concat!(env!("CARGO_PKG_VERSION"), " (protocol 10)");
 /// A younger process may be a launcher or a short command.
 pub(super) const SETTLED_AGE: Duration = Duration::from_secs(2);
 
@@ -259,6 +259,8 @@ pub(super) enum Request {
     Filter(Filter),
     /// Begins or ends the reports of traffic.
     Trace(bool),
+    /// Sends a report of traffic before the response.
+    ReportTraffic,
     Skew(ClockSetting),
     ReadClock,
     ListSockets,

@@ -1,9 +1,11 @@
 //! A node behind an agent, across sessions: reconnects, and remembers each effect until an agent confirms its heal.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use futures_util::future::select;
 use growler_clock::{Moment, timeout};
 use parking_lot::Mutex;
 use tokio::sync::Notify;
@@ -329,6 +331,13 @@ impl RemoteNode {
     /// Begins or ends the reports of its traffic. A lost agent only costs evidence.
     pub fn trace(&self, is_on: bool) {
         drop(self.shared.session().send(Request::Trace(is_on)));
+    }
+
+    /// Asks for a report of its traffic at once. The future ends when that has arrived, and may be dropped.
+    pub fn report_traffic(&self) -> impl Future<Output = ()> {
+        let session = self.shared.session();
+        let response = session.send(Request::ReportTraffic);
+        async move { _ = select(response, pin!(session.ended())).await }
     }
 
     /// The reports since the last call.

@@ -47,7 +47,10 @@ impl Queue {
 
     fn of(request: &Request) -> Self {
         match request {
-            Request::Filter(_) | Request::Trace(_) | Request::Heal(Effect::Filtered) => Self::Firewall,
+            Request::Filter(_)
+            | Request::Trace(_)
+            | Request::ReportTraffic
+            | Request::Heal(Effect::Filtered) => Self::Firewall,
             Request::Skew(_) | Request::Heal(Effect::Skewed) => Self::Clock,
             Request::ReadClock
             | Request::ListSockets
@@ -203,6 +206,9 @@ impl Server {
 
     async fn work(&self, queue: Queue, mut requests: UnboundedReceiver<(u64, Request)>) {
         while let Some((id, request)) = self.lease.during(requests.recv()).await.flatten() {
+            if matches!(request, Request::ReportTraffic) {
+                self.send_traffic().await;
+            }
             let work = self.host.execute(request);
             let result =
                 if queue.is_cancellable() { self.lease.during(work).await } else { Some(work.await) };
@@ -250,9 +256,13 @@ impl Server {
             if let Err(why) = self.host.firewall.poll().await {
                 self.lease.revoke(format!("it cannot renew a cut: {why}"));
             }
-            if let Some(report) = self.host.take_traffic().await {
-                self.send(AgentMessage::Traffic(report));
-            }
+            self.send_traffic().await;
+        }
+    }
+
+    async fn send_traffic(&self) {
+        if let Some(report) = self.host.take_traffic().await {
+            self.send(AgentMessage::Traffic(report));
         }
     }
 

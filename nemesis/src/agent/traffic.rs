@@ -3,8 +3,8 @@
 //! The receiver's agent sees the ports of what it drops, but only the sender's knows whose the source port is. So both report,
 //! and the driver joins their reports.
 //!
-//! The agents list their nodes' ports four times a second, and so may miss a socket that lives for one datagram. A
-//! translation that changes source ports leaves no evidence.
+//! The agents report four times a second and when a fault ends, and so may miss a socket that lives for one datagram.
+//! A translation that changes source ports leaves no evidence.
 //!
 //! To follow the evidence of a partition, read this module, `network/cut_links.rs`, `trial/link_notes.rs`.
 

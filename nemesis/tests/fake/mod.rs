@@ -46,6 +46,7 @@ pub(crate) struct Fake {
     pub(crate) mishaps: Mutex<Vec<Mishaps>>,
     pub(crate) disks: Mutex<BTreeMap<NodeName, disks::Disk>>,
     pub(crate) disk_events: Mutex<Vec<DiskEvent>>,
+    counters: Mutex<BTreeMap<String, BTreeMap<String, u64>>>,
     bytes: AtomicU64,
     pids: AtomicU64,
 }
@@ -208,18 +209,18 @@ impl Network for Fake {
 
     /// Every time that someone looks, ten more bytes were sent on every cut or slow link.
     fn counters(&self) -> BTreeMap<String, BTreeMap<String, u64>> {
-        let sent = if self.is(|b| &b.quiet) { 0 } else { self.bytes.fetch_add(10, Ordering::Relaxed) };
-        let mut counters: BTreeMap<String, BTreeMap<String, u64>> = BTreeMap::new();
+        let sent = if self.is(|b| &b.quiet) { 0 } else { 10 };
+        let mut counters = self.counters.lock();
         let (cut, slow) = (self.grudge.lock(), self.delayed.lock());
         for (grudge, name) in [(&*cut, "bytes_dropped"), (&*slow, "bytes_delayed")] {
             for (to, froms) in grudge {
                 for from in froms {
                     let direction = counters.entry(format!("{from}->{to}")).or_default();
-                    direction.insert(name.to_owned(), sent);
+                    *direction.entry(name.to_owned()).or_default() += sent;
                 }
             }
         }
-        counters
+        counters.clone()
     }
 }
 

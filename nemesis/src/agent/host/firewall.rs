@@ -110,6 +110,13 @@ impl Firewall {
         Ok(())
     }
 
+    /// Reads the counters, which a heal deletes with the table.
+    pub(super) async fn read_counters(&self) {
+        if let Some(installed) = &mut self.state.lock().await.installed {
+            self.count(installed).await;
+        }
+    }
+
     fn is_current(&self, installed: &Installed) -> Result<bool, String> {
         let has_moved =
             self.service.namespace()?.is_some_and(|now| now.inode() != installed.namespace.inode());
@@ -155,7 +162,6 @@ impl Firewall {
     pub(super) async fn clear(&self) -> Result<(), String> {
         let mut state = self.state.lock().await;
         state.wanted = None;
-        self.dropped.lock().clear();
 
         let namespace = match (&state.installed, self.journal.entries().table) {
             (Some(installed), _) => Some(installed.namespace.clone()),

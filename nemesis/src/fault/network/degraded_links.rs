@@ -101,12 +101,12 @@ impl Fault for DegradedLinks {
     }
 
     async fn heal(&mut self, stage: &Stage) -> Vec<ClusterError> {
-        self.traffic.finish(stage);
         let healed = match self.how {
             Degradation::Late(_) => stage.speed_up(self.id).await,
             Degradation::Flawed(_) => stage.unspoil(self.id).await,
             Degradation::Impaired(_) => stage.unimpair(self.id).await,
         };
+        self.traffic.finish(stage);
         healed.err().into_iter().collect()
     }
 }

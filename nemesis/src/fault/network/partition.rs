@@ -107,8 +107,9 @@ impl Fault for Partition {
     }
 
     async fn heal(&mut self, stage: &Stage) -> Vec<ClusterError> {
+        let healed = stage.uncut(self.id).await;
         self.traffic.finish(stage);
-        stage.uncut(self.id).await.err().into_iter().collect()
+        healed.err().into_iter().collect()
     }
 }
 

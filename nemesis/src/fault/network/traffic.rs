@@ -63,7 +63,8 @@ impl Traffic {
         }
     }
 
-    /// Polls for the last time: later counts belong to other faults.
+    /// Polls for the last time: later counts belong to other faults. Call it after the heal, which may take seconds and brings
+    /// an agent's last counts.
     pub(crate) fn finish(&mut self, stage: &Stage) {
         self.look(stage);
         self.in_force = false;

@@ -95,11 +95,28 @@ impl Agents {
             self.traffic.lock().reset_sightings();
         }
         // Trace on all nodes, since one that drops nothing still sends.
-        self.nodes.values().for_each(|node| node.remote.trace(!links.is_whole()));
+        if !links.is_whole() {
+            self.nodes.values().for_each(|node| node.remote.trace(true));
+        }
 
-        let changes =
-            self.nodes.keys().map(|node| self.change_losses(node, before.losses(node), links.losses(node)));
+        let changes = self.nodes.iter().map(|(name, node)| {
+            let (old, new) = (before.losses(name), links.losses(name));
+            let (is_changed, had_faults) = (old != new, !before.is_whole());
+            async move {
+                self.change_losses(name, old, new).await?;
+                // A fault may end before the agents' next poll. An unchanged node only adds its ports, and must not delay the heal.
+                let report = had_faults.then(|| node.remote.report_traffic());
+                if let Some(report) = report.filter(|_| is_changed) {
+                    report.await;
+                }
+                Ok::<_, String>(())
+            }
+        });
         let outcomes = join_all(changes).await;
+        if links.is_whole() {
+            self.nodes.values().for_each(|node| node.remote.trace(false));
+        }
+
         for (node, outcome) in self.nodes.keys().zip(outcomes) {
             outcome.map_err(|why| self.error("set the links of", node, &why))?;
         }
