@@ -18,6 +18,7 @@ mod networks;
 mod readiness;
 pub(crate) mod removal;
 mod secrets;
+mod subnets;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
@@ -78,10 +79,17 @@ struct Started {
     project: Value,
 }
 
-/// Checks without an engine that the compose file of a cluster file, if it has one, can be copied.
+/// Checks that the compose file of a cluster file, if it has one, can be copied. It needs no engine, but asks one that responds
+/// whether the user's networks leave the file's subnets free.
 pub(crate) fn check(file: &ClusterFile) -> anyhow::Result<()> {
     let Some(compose) = &file.compose else { return Ok(()) };
-    block_on(read_copy(file, &compose.path, "growler")).map(drop)
+    block_on(async {
+        let (project, _) = read_copy(file, &compose.path, "growler").await?;
+        let mut existing = subnets::existing(&project).await.unwrap_or_default();
+        // Another copy may be a leftover, which the run removes.
+        existing.retain(|network| !subnets::is_of_copy(network));
+        subnets::check_free(&project, &existing).with_context(|| compose.path.display().to_string())
+    })
 }
 
 /// Reads the project at `path`, and rewrites it into a copy with this name.
@@ -119,6 +127,7 @@ impl Stack {
             tracing::warn!("an earlier run left its stack: {sentence}");
         }
 
+        subnets::check_free(&project, &subnets::existing(&project).await?)?;
         let docker_root = docker("info --format {{.DockerRootDir}}").output().await?;
 
         // From here on, dropping the stack removes what has been created.

@@ -8,16 +8,17 @@ use itertools::Itertools;
 use serde_json::{Value, json};
 
 use super::images::Builds;
-use super::{LABEL, entries_mut, keys, services};
+use super::{LABEL, entries_mut, keys, services, subnets};
 use crate::spec::container_name;
 
 /// Rewrites `project` into the copy called `name`, and returns the images that it must build.
 pub(super) fn isolate(project: &mut Value, name: &str, nodes: &[&str]) -> anyhow::Result<Builds> {
+    // First, since the table leaves `external` out.
+    subnets::check_static_addresses(project)?;
     keys::apply(project)?;
     for node in nodes {
         check_node(project, node)?;
     }
-    check_static_addresses(project)?;
 
     let builds = Builds::rename(project, name);
     replace_volumes(project, name)?;
@@ -60,23 +61,6 @@ pub(super) fn is_single(service: &Value) -> bool {
     [&service["scale"], &service["deploy"]["replicas"]]
         .iter()
         .all(|count| count.as_u64().is_none_or(|count| count == 1))
-}
-
-/// Fails for a static address in a network whose subnet the file does not give, such as an external one. The copy cannot have
-/// that subnet while the user's network exists, and the services' commands and files may hold the address.
-fn check_static_addresses(project: &Value) -> anyhow::Result<()> {
-    for (service, settings) in services(project) {
-        for (network, attachment) in settings["networks"].as_object().into_iter().flatten() {
-            let key = ["ipv4_address", "ipv6_address"].into_iter().find(|key| attachment[key].is_string());
-            if let Some(key) = key.filter(|_| project["networks"][network]["ipam"]["config"][0].is_null()) {
-                bail!(
-                    "`services.{service}.networks.{network}.{key}` is in a subnet that growler's copy of the stack cannot \
-                     have: remove it, or give the network {network} a free subnet under `ipam` instead of `external`"
-                );
-            }
-        }
-    }
-    Ok(())
 }
 
 /// Gives the copy, whose project is called `name`, new empty volumes, also in place of external ones. A volume that stands for a
@@ -178,7 +162,7 @@ mod tests {
             (json!({"services": {"n1": {}}, "volumes": nfs}), "`volumes.data.driver_opts.device`"),
             (
                 json!({"services": {"n1": pinned}, "networks": {"lan": {"external": true}}}),
-                "`services.n1.networks.lan.ipv4_address`",
+                "`services.n1.networks.lan.ipv4_address` needs a subnet, and growler's copy of the stack cannot use an external",
             ),
         ];
         for (project, expected) in cases {

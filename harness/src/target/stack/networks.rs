@@ -7,9 +7,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::{Ipv4Addr, TcpListener};
 
 use anyhow::{Context, ensure};
+use itertools::Itertools;
 use serde_json::{Value, json};
 
 use super::isolation::is_single;
+use super::subnets::ranges;
 use super::{LABEL, entries_mut, firewall};
 use crate::docker::{Docker, docker};
 
@@ -30,8 +32,11 @@ pub(super) async fn create(
         firewall::install(name).await?;
     }
 
+    // Those with fixed subnets come first, or Docker could choose one of these for another network.
+    let networks =
+        entries_mut(project, "networks").sorted_by_key(|(_, settings)| !has_fixed_subnet(settings));
     let mut pools = BTreeMap::new();
-    for (index, (network, settings)) in entries_mut(project, "networks").enumerate() {
+    for (index, (network, settings)) in networks.enumerate() {
         let own_name = format!("{name}_{network}");
         let mut options = kept_options(settings);
         options.push(format!("--label={LABEL}={name}"));
@@ -48,11 +53,9 @@ pub(super) async fn create(
 
 async fn create_one(network: &str, options: &[String], settings: &Value) -> anyhow::Result<Pool> {
     let command = || docker("network create").args([network]).args(options);
-    if ranges(settings).iter().any(|range| Pool::of(range).is_some()) {
+    if has_fixed_subnet(settings) {
         // The services' commands and files may hold addresses from this subnet, so it cannot be replaced.
-        command().run().await.context(
-            "its `ipam` has a fixed subnet, which only one stack can use at a time; take yours down, or remove the subnet",
-        )?;
+        command().run().await.context("cannot create it with its `ipam`")?;
     } else {
         create_with_free_subnet(network, command).await?;
     }
@@ -66,8 +69,8 @@ async fn create_one(network: &str, options: &[String], settings: &Value) -> anyh
     Ok(pool)
 }
 
-fn ranges(settings: &Value) -> &[Value] {
-    settings["ipam"]["config"].as_array().map_or(&[], Vec::as_slice)
+fn has_fixed_subnet(settings: &Value) -> bool {
+    ranges(settings).iter().any(|range| Pool::of(range).is_some())
 }
 
 /// The options of `docker network create` for the settings that the copy keeps.
