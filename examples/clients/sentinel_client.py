@@ -2,6 +2,8 @@
 
 The endpoint is a sentinel. Each operation goes to the primary that this sentinel names, as it would from an application
 on the same machine, so the clients of an isolated primary stay with it.
+
+The sentinels must monitor the primary under the name `growler`. For another name, change it in `find_primary`.
 """
 import json
 import signal
