@@ -100,8 +100,12 @@ impl System {
 
     /// The roster of a system that has just started.
     pub(crate) fn roster(&self) -> Roster {
-        let backends = self.own_cluster().map(|cluster| cluster.file().backends());
-        Roster::of(&*self.cluster()).with_backends(backends.unwrap_or_default())
+        Roster::of(&*self.cluster()).with_backends(self.backends())
+    }
+
+    /// The nodes that clients avoid.
+    pub(crate) fn backends(&self) -> Vec<String> {
+        self.own_cluster().map(|cluster| cluster.file().backends()).unwrap_or_default()
     }
 
     pub(crate) fn endpoints(&self) -> Vec<Endpoint> {

@@ -117,7 +117,7 @@ fn greet(
 ) -> Result<(Process, Vec<String>), SetUpFailure> {
     let mut process = Process::spawn("the client", client).map_err(SetUpFailure::Environment)?;
     let timeout_ms = u64::try_from(spec.load.timeout.as_millis()).unwrap_or(u64::MAX).max(1);
-    let init = protocol::init(spec.workload.name, "growler_proposals", nodes, 0, timeout_ms);
+    let init = protocol::init(spec.workload.name, "growler_proposals", nodes, &nodes[0], timeout_ms);
     let what = match process.exchange(&init, START).map(|line| (protocol::ready(&line), line)) {
         Ok((Ok(functions), _)) => return Ok((process, functions)),
         Ok((Err(NotReady::Version(theirs)), _)) => {

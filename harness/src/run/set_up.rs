@@ -180,7 +180,8 @@ impl Run {
         if self.spec.options.model_command.is_none() {
             return Ok(true);
         }
-        let nodes: Vec<_> = system.endpoints().into_iter().map(|node| (node.name, node.url)).collect();
+        let mut nodes: Vec<_> = system.endpoints().into_iter().map(|node| (node.name, node.url)).collect();
+        nodes.retain(|(node, _)| !system.backends().contains(node));
         let spec = self.spec.clone();
         let started = tokio::select! {
             started = tokio::task::spawn_blocking(move || Custom::start(&spec, &nodes)) => started?,

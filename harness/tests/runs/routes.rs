@@ -142,11 +142,14 @@ fn final_reads_compare_the_links_to_the_clusters_endpoint() {
 }
 
 #[test]
-fn the_search_for_the_leader_leaves_out_a_backend() {
+fn the_search_for_the_leader_and_the_nodes_of_init_leave_out_a_backend() {
     let nodes = LED.replace("nodes = { ", "nodes = { a = { clients = false }, ");
     let ran = Ran::new(&format!("leader-only = 'requests'\n{nodes}"), "--time 3s --timeout 20s");
     assert_eq!(ran.code, 0, "{}", ran.said);
     assert!(ran.completions().iter().all(|event| event["node"] != "a"));
+
+    let listed = std::fs::read_to_string(ran.home.path().join("listed")).unwrap();
+    assert!(listed.lines().all(|nodes| nodes == "n1 n2"), "{listed}");
 }
 
 #[test]

@@ -1,13 +1,17 @@
 """An external client of registers in the current directory. If the file `leader` exists, only the node that it names writes.
 
 The file `broken-NODE` makes that node's requests fail, `doomed-NODE` does so once the load has begun, and `stale-NODE` makes it read nothing.
+Each process adds the nodes of its `init` to the file `listed`.
 """
 import fcntl
 import json
 import sys
 from pathlib import Path
 
-node = json.loads(input())["node"]
+init = json.loads(input())
+node = init["node"]
+with open("listed", "a") as listed:
+    listed.write(" ".join(init["nodes"]) + "\n")
 lock = open("lock", "w")
 leader = Path("leader")
 

@@ -6,11 +6,17 @@ use serde_json::{Map, Value, json};
 /// The version of the protocol.
 pub const VERSION: u64 = 1;
 
-/// The first line to a client. `nodes` are the names and URLs of all nodes, and `node` is the index of its own.
+/// The first line to a client. `nodes` are the names and URLs of the nodes that take requests, and `node` is its own.
 #[must_use]
-pub fn init(workload: &str, name: &str, nodes: &[(String, String)], node: usize, timeout_ms: u64) -> String {
+pub fn init(
+    workload: &str,
+    name: &str,
+    nodes: &[(String, String)],
+    node: &(String, String),
+    timeout_ms: u64,
+) -> String {
     let all: Map<_, _> = nodes.iter().map(|(name, url)| (name.clone(), json!(url))).collect();
-    let (node, endpoint) = &nodes[node];
+    let (node, endpoint) = node;
     let init = json!({
         "type": "init", "protocol": VERSION, "workload": workload, "name": name,
         "node": node, "endpoint": endpoint, "nodes": all, "timeout_ms": timeout_ms,

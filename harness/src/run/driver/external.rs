@@ -107,6 +107,7 @@ impl External {
             // Not from the seed: two runs with one seed must not share keys.
             name: format!("growler_{:012x}", RandomState::new().hash_one(run.folder.path()) >> 16),
             nodes: endpoints.iter().map(|endpoint| (endpoint.name.clone(), client_url(endpoint))).collect(),
+            backends: system.backends(),
             timeout: spec.load.timeout,
             patience: spec.recovery.saturating_mul(PATIENCE).max(spec.load.timeout),
             logs: run.folder.path().join(log::DIRECTORY),

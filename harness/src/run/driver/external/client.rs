@@ -77,6 +77,8 @@ pub(super) struct Launcher {
     pub(super) name: String,
     /// Each node's name, and the URL that clients get.
     pub(super) nodes: Vec<(String, String)>,
+    /// The nodes that take no requests, and that clients are not told of.
+    pub(super) backends: Vec<String>,
     /// The client's own timeout.
     pub(super) timeout: Duration,
     /// How long starting, `set-up` and `tear-down` may take.
@@ -168,9 +170,10 @@ impl Client {
             Ok(process) => process,
             Err(e) => return Err(self.failed(Trouble::NotRunning, format!("could not be run: {e}"))),
         };
-        let Launcher { workload, name, nodes, timeout, patience, .. } = &*launcher;
+        let Launcher { workload, name, nodes, backends, timeout, patience, .. } = &*launcher;
         let timeout_ms = u64::try_from(timeout.as_millis()).unwrap_or(u64::MAX).max(1);
-        let init = protocol::init(workload.name, name, nodes, self.node, timeout_ms);
+        let listed: Vec<_> = nodes.iter().filter(|(node, _)| !backends.contains(node)).cloned().collect();
+        let init = protocol::init(workload.name, name, &listed, &nodes[self.node], timeout_ms);
         let (trouble, what) = match process.exchange(&init, *patience).await {
             Err((_, what)) => (Trouble::NotRunning, format!("{what} before it was ready")),
             Ok(line) => match self.greet(&line) {

@@ -24,14 +24,15 @@ pub(crate) async fn try_client(
     endpoints: &[Endpoint],
     logs: &Path,
 ) -> Result<Vec<&'static str>, String> {
-    let nodes: Vec<_> = endpoints.iter().map(|node| (node.name.clone(), node.url.clone())).collect();
+    let mut nodes: Vec<_> = endpoints.iter().map(|node| (node.name.clone(), node.url.clone())).collect();
+    nodes.retain(|(node, _)| !file.backends().contains(node));
     let log = Arc::new(Log::new(logs.join(DIRECTORY).join("doctor.log")));
     let client = ClientCommand { command: command.to_owned(), folder: file.folder().to_owned() };
     let mut first_failure = None;
     // A client may exit when it is started for a workload that it does not know.
     for workload in workloads().iter().chain([&CUSTOM]) {
         let mut process = Process::spawn(&client, &log).map_err(|e| format!("it could not be run: {e}"))?;
-        let init = protocol::init(workload.name, "growler_doctor", &nodes, 0, TIMEOUT_MS);
+        let init = protocol::init(workload.name, "growler_doctor", &nodes, &nodes[0], TIMEOUT_MS);
         let line = process.exchange(&init, file.deadline).await;
         process.close().await;
         let (breach, what) = match line.map(|line| protocol::ready(&line)) {
