@@ -62,7 +62,7 @@ pub struct Finding {
     /// there is none.
     #[serde(default, deserialize_with = "Details::or_empty", skip_serializing_if = "Details::is_empty")]
     #[cfg_attr(feature = "schema", schemars(with = "serde_json::Map<String, serde_json::Value>"))]
-    pub(crate) details: Box<Details>,
+    pub details: Box<Details>,
     /// What its check knows about the write that the reads miss. The evaluation takes it, and derives the names from it.
     #[serde(skip)]
     pub(crate) absence: Option<Absence>,

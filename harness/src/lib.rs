@@ -95,7 +95,6 @@ mod campaign;
 mod clean;
 mod cli;
 mod clock;
-mod compat;
 mod docker;
 mod error;
 mod interrupt;

@@ -316,7 +316,7 @@ fn a_violation_without_a_failing_finding_still_has_its_reason() {
     std::fs::remove_file(run.join("diagnostics.json")).unwrap();
     // As when a case fails under another name than the allowed finding that counts it.
     results.allowed = vec!["wrong-read-result".to_owned()];
-    results.typed_reasons[0].anomaly = Some("wrong-item".to_owned());
+    results.reasons[0].anomaly = Some("wrong-item".to_owned());
 
     let lines = Summary::of_run(&run, &results).lines(Layout::default());
     assert_eq!(lines[0].trim_start(), results.reasons[0]);

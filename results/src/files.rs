@@ -16,5 +16,6 @@ pub mod run;
 pub(crate) mod run_file;
 pub mod schema;
 mod shrink_line;
+pub mod stored;
 pub mod test_file;
 pub mod write_permit;

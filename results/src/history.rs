@@ -32,7 +32,6 @@ pub(crate) use source::{BOM, EVENT_BYTES_MAX, Source, TOO_LONG, skip_bom};
 pub use writer::{RecordError, Recorder, Written};
 
 #[allow(deprecated)]
-pub use crate::compat::History;
 
 /// The names of a history in a run directory, in the order of preference.
 const OWN: [&str; 2] = ["history.jsonl", "history.jsonl.zst"];

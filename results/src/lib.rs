@@ -11,9 +11,9 @@
 //! // `out` is the directory that was given to `growler test --out`.
 //! let run = RunFolder::open(&out.join("latest"))?;
 //! let results: Results = run.read_json(&run.results_json())?.ok_or("the run has not finished")?;
-//! println!("{}: {}", results.verdict, results.reasons.join("; "));
-//! for (check, anomaly) in results.all_worth_telling() {
-//!     println!("{check} found {}: {}", anomaly.kind, anomaly.explanation);
+//! println!("{}: {}", results.verdict, results.reason_texts().join("; "));
+//! for finding in &results.findings {
+//!     println!("{} found {}: {}", finding.check, finding.name(), finding.anomaly.explanation);
 //! }
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
@@ -57,6 +57,3 @@ pub use history::{Recorder, read_history};
 pub use render::{junit, show};
 pub use text::{secrets, visible};
 pub use verdict::{Judgement, Results, Verdict, judge};
-
-#[allow(deprecated)]
-pub use compat::operations;

@@ -41,7 +41,7 @@ fn write_all(
     step_summary: Option<&Path>,
 ) -> Vec<ReportError> {
     let contents = match Contents::read(run, history, Vec::new()) {
-        Ok(contents) => Contents { abridged, ..contents },
+        Ok(contents) => Contents { abridged, ..contents }.completed(),
         Err(error) => return junit::write(run).err().into_iter().chain([error]).collect(),
     };
 

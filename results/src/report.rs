@@ -204,7 +204,7 @@ fn render(
     let measured = crate::analysis::performance::shown(contents);
 
     let (listed, unlisted) = findings::numbered(contents);
-    let anomalies: Vec<_> = listed.iter().map(|(_, anomaly)| *anomaly).collect();
+    let anomalies: Vec<_> = listed.iter().map(|finding| &finding.anomaly).collect();
     let (data, shown) = timeline::data(contents, &anomalies, &series, axis.run_ns);
     let findings = findings::findings(contents, &listed, unlisted, folder, axis);
     let convergence = convergence::section(contents);

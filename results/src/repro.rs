@@ -19,12 +19,12 @@ mod tests;
 
 use std::path::{Path, PathBuf};
 
-use growler_checker::finding::Facts;
+use growler_checker::finding::Finding;
 use growler_checker::verdict::Anomaly;
 
 use self::bug_report::BugReport;
 use self::case::ReproCase;
-use crate::files::contents::{ReportError, results_of};
+use crate::files::contents::{Contents, ReportError, open, results_of};
 use crate::files::exchanges::{ExchangesFile, FindingExchanges, of_finding};
 use crate::files::run::{RunError, RunFolder, io_error, replace_file};
 use crate::files::test_file::TestFile;
@@ -122,14 +122,10 @@ impl<'r> Source<'r> {
         ReproCase::derive(anomaly, self.exchanges_of(number, anomaly)?, set_up, &self.test)
     }
 
-    fn facts(&self, anomaly: &Anomaly) -> &Facts {
-        let finding = self.results.findings.iter().find(|finding| finding.anomaly == *anomaly);
-        finding.map_or(&Facts::Unstated, |finding| &finding.facts)
-    }
-
-    /// The Python script that reproduces `anomaly`, which is finding `number`, or the reason why none can be derived.
-    fn script(&self, number: usize, anomaly: &Anomaly) -> Result<String, &'static str> {
-        Ok(match counterexample(self.facts(anomaly)) {
+    /// The Python script that reproduces `finding`, which has this `number`, or the reason why none can be derived.
+    fn script(&self, number: usize, finding: &Finding) -> Result<String, &'static str> {
+        let anomaly = &finding.anomaly;
+        Ok(match counterexample(&finding.facts) {
             Some(counterexample) => {
                 script::render_sequence(&sequence::derive(counterexample)?, anomaly, number)
             }
@@ -138,25 +134,29 @@ impl<'r> Source<'r> {
     }
 
     fn repro(&self, number: usize) -> Result<Repro, ReproError> {
-        let findings: Vec<_> = self.results.numbered().collect();
-        let &(check, anomaly) = findings.get(number.wrapping_sub(1)).ok_or(match findings.len() {
-            0 => ReproError::NoFindings,
-            count => ReproError::NoSuchFinding(number, count),
+        let findings = self.results.numbered().count();
+        if !(1..=findings).contains(&number) {
+            return Err(match findings {
+                0 => ReproError::NoFindings,
+                count => ReproError::NoSuchFinding(number, count),
+            });
+        }
+        // The finding comes from `contents`, where it has its facts even if none were stored.
+        let repro = open(self.run, |contents| {
+            let finding = contents.results.iter().flat_map(Results::numbered).nth(number - 1);
+            Ok(finding.map(|finding| self.describe(contents, finding, number, findings)))
         })?;
+        repro.ok_or(ReproError::NoSuchFinding(number, findings))
+    }
+
+    /// The bug report and script of `finding`, which has this `number` among the run's `findings`.
+    fn describe(&self, contents: &Contents<'_>, finding: &Finding, number: usize, findings: usize) -> Repro {
+        let anomaly = &finding.anomaly;
         let (exchanges, case) = (self.exchanges_of(number, anomaly), self.case(number, anomaly).ok());
-        let (script, story) = (self.script(number, anomaly), ApiStory::of(self.facts(anomaly)));
-        let report = BugReport { number, check, anomaly, test: &self.test, exchanges, case, story };
-        let (bug_report, may_need_fault) = crate::files::contents::open(self.run, |contents| {
-            Ok(report.render(contents, script.as_ref().err().copied()))
-        })?;
+        let (script, story) = (self.script(number, finding), ApiStory::of(&finding.facts));
+        let report = BugReport { number, finding, test: &self.test, exchanges, case, story };
+        let (bug_report, may_need_fault) = report.render(contents, script.as_ref().err().copied());
         let script = script.map_err(str::to_owned);
-        Ok(Repro {
-            number,
-            findings: findings.len(),
-            title: report.title(),
-            bug_report,
-            script,
-            may_need_fault,
-        })
+        Repro { number, findings, title: report.title(), bug_report, script, may_need_fault }
     }
 }

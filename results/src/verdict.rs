@@ -14,7 +14,7 @@ mod expectations;
 mod failed_requests;
 pub(crate) mod figures;
 mod final_reads;
-mod findings;
+pub(crate) mod findings;
 pub mod input;
 pub mod load_coverage;
 pub mod node_events;

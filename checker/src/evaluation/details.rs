@@ -22,9 +22,9 @@ pub use finding_in_history::{Setting, may_affect, precedes};
 pub use replicas::is_write;
 pub use series::{Observation, Series};
 
-use crate::anomaly::{Anomaly, DIVERGED};
+use crate::anomaly::DIVERGED;
+use crate::finding::Finding;
 use crate::finding::details::{Details, Expected};
-use crate::finding::{Facts, Finding};
 use crate::verdict::Report;
 use crate::verdict::collector::KEPT;
 use finding_in_history::FindingInHistory;
@@ -37,7 +37,7 @@ pub(super) fn complete_all(report: &mut Report, setting: Setting<'_, '_>) {
 
     let mut unlisted = std::mem::take(&mut report.unlisted);
     for finding in &mut unlisted {
-        *finding.details = details_of(&finding.check, &finding.anomaly, Some(finding), setting, false);
+        *finding.details = details_of(finding, setting, false);
     }
     note_unlisted(&mut report.findings, unlisted);
 }
@@ -77,8 +77,7 @@ fn complete_listed(findings: &mut [Finding], setting: Setting<'_, '_>) {
         let count = counts.entry(finding.name().to_owned()).or_default();
         *count += 1;
 
-        *finding.details =
-            details_of(&finding.check, &finding.anomaly, Some(finding), setting, *count <= COMPLETED);
+        *finding.details = details_of(finding, setting, *count <= COMPLETED);
         finding.details.initial_balances = None;
 
         let wrong = finding.details.wrong.filter(|wrong| !finding.anomaly.ops.contains(wrong));
@@ -90,22 +89,14 @@ fn complete_listed(findings: &mut [Finding], setting: Setting<'_, '_>) {
     }
 }
 
-/// The data for the diagram of an anomaly that `check` found: the wrong response, the operation that it contradicts, the
-/// expected result and a comparison of replicas. Starts from what is stored in `finding`, if given, and derives the rest from the
-/// history in `setting`.
+/// The data for the diagram of a finding: the wrong response, the operation that it contradicts, the expected result and a
+/// comparison of replicas. Starts from what the finding has, and derives the rest from the history in `setting`.
 ///
 /// Unless `is_in_full`, only the wrong response and the operation that it contradicts are derived.
 #[must_use]
-pub fn details_of(
-    check: &str,
-    anomaly: &Anomaly,
-    finding: Option<&Finding>,
-    setting: Setting<'_, '_>,
-    is_in_full: bool,
-) -> Details {
-    let mut details = finding.map(|finding| Details::clone(&finding.details)).unwrap_or_default();
-    let facts = finding.map_or(&Facts::Unstated, |finding| &finding.facts);
-    let diagnosis = finding.map_or(&Facts::Unstated, |finding| &finding.diagnosis);
+pub fn details_of(finding: &Finding, setting: Setting<'_, '_>, is_in_full: bool) -> Details {
+    let Finding { check, anomaly, facts, diagnosis, .. } = finding;
+    let mut details = Details::clone(&finding.details);
     let case = FindingInHistory { check, anomaly, facts, diagnosis, setting };
 
     if details.wrong.is_none() {

@@ -126,7 +126,7 @@ pub(super) fn operation<'h>(setting: Setting<'_, 'h>, index: u64) -> Option<Oper
 
 /// The operation whose response a finding calls wrong, then the operation that it contradicts. Each is `None` if unknown.
 fn culprit<'h>(finding: &Finding, setting: Setting<'_, 'h>) -> [Option<Operation<'h>>; 2] {
-    let details = details_of(&finding.check, &finding.anomaly, Some(finding), setting, false);
+    let details = details_of(finding, setting, false);
     [details.wrong, details.contradicts].map(|index| operation(setting, index?))
 }
 

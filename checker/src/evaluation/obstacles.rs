@@ -108,7 +108,7 @@ pub fn obstacles_with_baseline<'e>(
             obstacles.push(Obstacle::Undecided { check, is_partial: true, why: Some(LAG_OR_LOSS) });
         }
 
-        let status = CheckStatus::of_report(report);
+        let status = CheckStatus::of(report);
         if status == CheckStatus::Failed && report.findings.is_empty() && !permits(check) {
             obstacles.push(Obstacle::FailedCheck(check));
         }

@@ -61,6 +61,16 @@ impl Report {
         CheckResult::undecided(why).into()
     }
 
+    /// What could not be decided, as users see it: `unknown`, and that a stale read may instead be a lost write, which its
+    /// name does not show.
+    pub fn why_undecided(&self) -> impl Iterator<Item = &str> {
+        let may_be_loss =
+            self.findings.iter().any(|finding| is_lag(finding) && unproven_loss(finding).is_some());
+        // A report that was read from a file already says so.
+        let is_said = self.unknown.iter().any(|why| why == LAG_OR_LOSS);
+        self.unknown.iter().map(String::as_str).chain((may_be_loss && !is_said).then_some(LAG_OR_LOSS))
+    }
+
     /// Fills in the prose explanation of each listed finding, from the operations of `history`. Call this last and only once.
     pub(crate) fn explain(&mut self, history: &History<'_>) {
         if !self.findings.is_empty() {
@@ -76,15 +86,11 @@ impl Report {
         let mut result = CheckResult {
             valid: self.valid,
             anomalies: self.findings.iter().map(|finding| finding.anomaly.clone()).collect(),
-            unknown: self.unknown.clone(),
+            unknown: self.why_undecided().map(str::to_owned).collect(),
             stats: self.stats.clone(),
             facets: self.facets,
             reach: self.reach.clone(),
         };
-        // The name `stale-read` does not show that the write may be lost instead, so say that under `unknown`.
-        if self.findings.iter().any(|finding| is_lag(finding) && unproven_loss(finding).is_some()) {
-            result.unknown.push(LAG_OR_LOSS.to_owned());
-        }
         result.annotate(&self.findings, &self.notes, self.unchecked.as_deref());
         result
     }

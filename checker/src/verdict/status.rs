@@ -1,6 +1,6 @@
 //! How a check ended. [`Validity`] alone does not say, because it is also `Valid` for a check that examined nothing.
 
-use super::{CheckResult, Report, Validity};
+use super::{Report, Validity};
 
 /// How a check ended. Only one that passed may be shown as valid.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -16,19 +16,10 @@ pub enum CheckStatus<'c> {
 }
 
 impl<'c> CheckStatus<'c> {
-    /// The status of a result, also of one that an earlier release stored. A valid result is `NotExamined` if it records why it
-    /// could not have failed, and otherwise `Passed`.
+    /// The status of a report. A valid one is `NotExamined` if it says why it could not have failed, and otherwise `Passed`.
     #[must_use]
-    pub fn of(result: &'c CheckResult) -> Self {
-        Self::new(result.valid, result.unchecked())
-    }
-
-    pub(crate) fn of_report(report: &'c Report) -> Self {
-        Self::new(report.valid, report.unchecked.as_deref())
-    }
-
-    fn new(validity: Validity, unchecked: Option<&'c str>) -> Self {
-        match (validity, unchecked) {
+    pub fn of(report: &'c Report) -> Self {
+        match (report.valid, report.unchecked.as_deref()) {
             (Validity::Invalid, _) => Self::Failed,
             (Validity::Unknown, _) => Self::Undecided,
             (Validity::Valid, Some(why)) => Self::NotExamined(why),

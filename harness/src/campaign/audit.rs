@@ -93,7 +93,7 @@ pub(crate) fn evaluate(
     audit.notes = suite.notes.clone();
     audit.not_tested = suite.not_tested.clone();
     for outcome in &outcomes {
-        let notes = outcome.results.iter().flat_map(|results| &results.typed_notes);
+        let notes = outcome.results.iter().flat_map(|results| &results.notes);
         for note in notes.filter(|note| note.kind == NoteKind::LeftBehind) {
             audit
                 .left_behind

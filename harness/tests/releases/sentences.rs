@@ -55,9 +55,9 @@ fn causes(directory: &Path) -> Vec<Attribution> {
     let results: Results = serde_json::from_value(json(&directory.join("results.json"))).unwrap();
     let events = read_history(directory).unwrap().events;
     let history = History::new(&events).unwrap();
-    let findings = results.checks.keys().flat_map(|check| results.findings_of(check));
+    let findings = results.findings_of_all_checks();
     attribute(
-        &findings.map(|finding| Evidence::of(guarantee, &finding, history.operations())).collect::<Vec<_>>(),
+        &findings.map(|finding| Evidence::of(guarantee, finding, history.operations())).collect::<Vec<_>>(),
     )
 }
 

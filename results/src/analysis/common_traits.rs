@@ -84,9 +84,9 @@ fn wrong_responses(contents: &Contents<'_>) -> BTreeSet<u64> {
     let Some(results) = &contents.results else { return BTreeSet::new() };
 
     let mut indexes = BTreeSet::new();
-    for (check, anomaly) in results.all_worth_telling() {
-        if !results.standing(anomaly).is_accepted() {
-            let details = contents.details(check, anomaly, false);
+    for finding in &results.findings {
+        if !results.standing(finding).is_accepted() {
+            let details = contents.details(finding, false);
             indexes.extend(details.wrong.into_iter().chain(details.unlisted));
         }
     }

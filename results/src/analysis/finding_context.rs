@@ -15,10 +15,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use growler_checker::anomaly::{NODE_CRASHED, NOT_RECOVERED};
 use growler_checker::collections::collect_tree::CollectTree;
 use growler_checker::collections::index_sort::IndexSort;
-use growler_checker::finding::Facts;
 use growler_checker::finding::details::Details;
+use growler_checker::finding::{Facts, Finding};
 use growler_checker::history::Operation;
-use growler_checker::verdict::Anomaly;
 
 use self::changes::Change;
 pub(crate) use self::moment::missed_write;
@@ -84,19 +83,13 @@ pub(crate) struct Situation<'a> {
 }
 
 impl<'a> Situation<'a> {
-    /// Gathers the circumstances of `anomaly`, which the check named `check` reported. `None` if it has no time. `is_detailed`
+    /// Gathers the circumstances of a finding. `None` if it has no time. `is_detailed`
     /// allows a pass over the history, which dates a set's lost element more precisely.
-    pub(crate) fn of(
-        contents: &'a Contents<'a>,
-        check: &str,
-        anomaly: &Anomaly,
-        is_detailed: bool,
-    ) -> Option<Self> {
+    pub(crate) fn of(contents: &'a Contents<'a>, finding: &Finding, is_detailed: bool) -> Option<Self> {
         let end_ns = contents.end_ns();
-        let details = contents.details(check, anomaly, is_detailed && moment::has_elements(contents));
-        let (occurrence, surroundings) = occurrence(contents, anomaly, end_ns)?;
-        let (from, to) = moment_of(contents, anomaly, contents.facts(check, anomaly), &details, &occurrence)
-            .unwrap_or(surroundings);
+        let details = contents.details(finding, is_detailed && moment::has_elements(contents));
+        let (occurrence, surroundings) = occurrence(contents, finding, end_ns)?;
+        let (from, to) = moment_of(contents, finding, &details, &occurrence).unwrap_or(surroundings);
         let to = to.max(from);
         let before = |fault: &FaultEntry| from.checked_sub(fault.window(u64::MAX)?.1).filter(|ns| *ns > 0);
         let mut healed: Vec<_> =
@@ -145,7 +138,7 @@ impl<'a> Situation<'a> {
             new_tenure,
             crashes,
             knows_all_faults,
-            begins_at_missed_write: missed_write(contents, contents.facts(check, anomaly)).is_some(),
+            begins_at_missed_write: missed_write(contents, &finding.facts).is_some(),
         })
     }
 
@@ -383,8 +376,7 @@ fn follows_another(tenures: &[Tenure], tenure: &Tenure) -> bool {
 
 fn moment_of(
     contents: &Contents<'_>,
-    anomaly: &Anomaly,
-    facts: &Facts,
+    finding: &Finding,
     details: &Details,
     occurrence: &Occurrence<'_>,
 ) -> Option<(u64, u64)> {
@@ -393,27 +385,25 @@ fn moment_of(
     let proof = steps.iter().filter(|step| step.proof).map(|step| &step.op);
     let start = proof.clone().map(Operation::start_ns).min();
     let end = proof.map(moment::last_time).max();
-    moment::of(contents, anomaly, facts, details).or(start.zip(end))
+    moment::of(contents, finding, details).or(start.zip(end))
 }
 
-/// The subject of the anomaly, and its start and end in ns since the run began. `end_ns` is the end of the run. `None` if the
-/// anomaly cites no operations and is not about a crash or a missed recovery.
+/// The subject of the finding, and its start and end in ns since the run began. `end_ns` is the end of the run. `None` if the
+/// finding cites no operations and is not about a crash or a missed recovery.
 fn occurrence<'a>(
     contents: &'a Contents<'a>,
-    anomaly: &Anomaly,
+    finding: &Finding,
     end_ns: u64,
 ) -> Option<(Occurrence<'a>, (u64, u64))> {
-    if let Some(story) = tell(anomaly, contents.operations, None, end_ns) {
+    if let Some(story) = tell(&finding.anomaly, contents.operations, None, end_ns) {
         return Some((Occurrence::Operations(story.steps), story.span));
     }
-    // The checks of crashes and of recovery have one anomaly for each entry in test.json, in its order.
-    let all = contents.results.as_ref()?.all_worth_telling().into_iter().map(|(_, other)| other);
-    let alike: Vec<_> = all.filter(|other| other.kind == anomaly.kind).collect();
-    let is_it = alike.iter().position(|other| std::ptr::eq(*other, anomaly));
-    let position = is_it.or_else(|| alike.iter().position(|other| *other == anomaly))?;
+    // The checks of crashes and of recovery have one finding for each entry in test.json, in its order.
+    let mut alike = contents.findings().iter().filter(|other| other.name() == finding.name());
+    let position = alike.position(|other| std::ptr::eq(other, finding))?;
     let test = contents.test.as_ref()?;
     let end = test.end.as_ref()?;
-    match (anomaly.kind.as_str(), end.not_recovered.get(position)) {
+    match (finding.name(), end.not_recovered.get(position)) {
         (NODE_CRASHED, _) => {
             end.crashed.get(position).map(|crash| (Occurrence::Crash(crash), (crash.at_ns, crash.at_ns)))
         }

@@ -21,7 +21,8 @@ pub(crate) use self::interference::Interference;
 pub(crate) use self::latencies::for_each_sample;
 use self::requests::Load;
 pub(crate) use self::surge::SurgeOutcome;
-use crate::files::contents::{Contents, ReportError, open};
+use crate::files::contents::{Contents, ReportError, open_as_stored};
+use crate::files::recording::Reading;
 use crate::files::run::RunFolder;
 use crate::files::test_file::TestFile;
 use crate::history::long::Operations;
@@ -70,7 +71,7 @@ pub(crate) fn surge_outcomes(
 /// # Errors
 /// [`ReportError`] when the history cannot be read.
 pub fn slices(run: &RunFolder, count: usize) -> Result<Vec<Performance>, ReportError> {
-    open(run, |contents| {
+    open_as_stored(run, Reading::default(), |contents| {
         let Some(load) = Load::of(contents.all_operations(), contents.test.as_ref(), contents.plan.as_ref())
         else {
             return Ok(Vec::new());

@@ -231,7 +231,7 @@ impl Run {
 
     fn new(folder: &RunFolder, test: TestFile, mut results: Results, is_excused: bool) -> Self {
         let mut anomalies = BTreeMap::new();
-        for (_, anomaly) in results.all_worth_telling() {
+        for anomaly in results.findings.iter().map(|finding| &finding.anomaly) {
             anomalies.entry(anomaly.kind.clone()).or_insert_with(|| AnomalySummary {
                 allowed: is_excused || results.allowed.contains(&anomaly.kind),
                 example: Some(anomaly.explanation.clone()),
@@ -244,7 +244,7 @@ impl Run {
             results.applies(*verdict) && (*verdict != Verdict::Vacuous || failing.is_none())
         };
         let figures = match INCOMPLETE.into_iter().find(excludes) {
-            Some(verdict) if verdict == results.verdict => Err(explain(verdict, &results.reasons)),
+            Some(verdict) if verdict == results.verdict => Err(explain(verdict, &results.reason_texts())),
             Some(outranked) => Err(explain(outranked, &[])),
             None => figures(folder, results.performance.take()),
         };

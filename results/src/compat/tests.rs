@@ -146,10 +146,9 @@ fn a_server_that_is_wrong_in_one_thing_is_reported_as_such() {
     let input =
         expecting(of_items(&["stale-read", "stale-read", "lost-write"], 9, 9), &["nonlinearizable"], &[]);
     let results = Results::new(&input, &|parent, child| parent == "nonlinearizable" && child == "stale-read");
-    assert_eq!(results.notes, [note, "allowed or expected: 2 stale-read"]);
+    assert_eq!(results.note_texts(), [note, "allowed or expected: 2 stale-read"]);
     assert_eq!(results.allowed, ["stale-read"]);
-    let findings = results.worth_telling(&results.checks["linearizable"]);
-    assert_eq!(findings[0].kind, "lost-write", "what nobody knew comes first");
+    assert_eq!(results.findings[0].name(), "lost-write", "what nobody knew comes first");
 }
 
 #[test]
@@ -161,7 +160,7 @@ fn of_thousands_of_anomalies_the_first_of_each_key_are_listed_and_all_are_counte
     anomalies[2_600].kind = "lost-write".to_owned();
     let results = Results::new(&input, &|_, _| false);
     let check = &results.checks["linearizable"];
-    let of = |at| check.anomalies.iter().filter(|anomaly| anomaly.key == Some(key(at))).count();
+    let of = |at| check.findings.iter().filter(|one| one.anomaly.key == Some(key(at))).count();
     assert_eq!((of(0), of(2_999)), (100, 100));
     assert_eq!(of(2_600), 300, "a name shows there first, and what was found before it belongs to it");
     assert_eq!((&check.stats["stale-image"], &check.stats["lost-write"]), (&2_999.into(), &1.into()));

@@ -1,7 +1,7 @@
 //! Reads a run directory, to report on it or to check it again.
 //!
 //! A *long* history is too large for memory and is read from disk in chunks; only an *excerpt* of it is loaded. A *bare* history
-//! has no run directory. A finding's *facts* are the structured data behind its explanation.
+//! has no run directory.
 //!
 //! A report needs only the history. A missing or unreadable file leaves a note, because a partial report is better than
 //! none.
@@ -10,17 +10,18 @@ use std::path::Path;
 use std::sync::OnceLock;
 
 use growler_checker::anomaly::Anomaly;
-use growler_checker::finding::{Facts, Finding, Note};
+use growler_checker::finding::{Finding, Note};
 use growler_checker::history::{Event, History, Operation, PairError};
 use serde::de::DeserializeOwned;
 
-use crate::compat::old_runs;
 use crate::files::exchanges::ExchangesFile;
 use crate::files::leaders::{self, Tenure};
 use crate::files::maintenance::{self, MaintenanceRun};
 use crate::files::node_log::Logs;
 use crate::files::recording::{Reading, Recording, RecordingError};
 use crate::files::run::{RunError, RunFolder, real};
+use crate::files::stored::recheck::restore_facts;
+use crate::files::stored::test::logs_may_hold_secrets;
 use crate::files::test_file::{Phase, Recovery, TestFile};
 use crate::history::ReadError;
 use crate::history::long::{Excerpt, LongHistory, Operations};
@@ -80,8 +81,6 @@ pub(crate) struct Contents<'h> {
     pub(crate) origin_ns: u64,
     /// What is missing, as sentences.
     pub(crate) notes: Vec<String>,
-    /// The findings from checking the history again. Computed when a finding without facts needs them.
-    pub(crate) rechecked: OnceLock<Vec<Finding>>,
     /// The time of the last event. It is cached because every finding needs it.
     pub(crate) last_event_ns: OnceLock<Option<u64>>,
     /// When the run was adding a global index. It is cached because every finding needs it.
@@ -142,6 +141,15 @@ impl<'h> Contents<'h> {
         Ok(contents)
     }
 
+    /// Restores the facts of findings that were stored without them, which takes a check of the history.
+    pub(crate) fn completed(mut self) -> Self {
+        if let Some(results) = &mut self.results {
+            let excerpt = self.abridged.map(|(_, excerpt)| excerpt);
+            restore_facts(results, self.events, excerpt, self.test.as_ref());
+        }
+        self
+    }
+
     /// Reads from `run` which nodes were leaders and when maintenance commands ran, and adds notes on unreadable records. The
     /// history must already be set, since it gives the run's end.
     pub(crate) fn read_node_records(&mut self, run: &RunFolder) {
@@ -150,30 +158,9 @@ impl<'h> Contents<'h> {
         self.maintenance = maintenance::read(run.path(), end_ns, &mut self.notes);
     }
 
-    /// The facts of an anomaly that `check` reported: the stored ones, or else those from checking the history again.
-    /// `Facts::Unstated` if neither has any.
-    pub(crate) fn facts(&self, check: &str, anomaly: &Anomaly) -> &Facts {
-        self.with_facts(check, anomaly).map_or(&Facts::Unstated, |finding| &finding.facts)
-    }
-
-    /// The finding for an anomaly that `check` reported: the stored one if it has facts, or else the matching one from checking
-    /// the history again, which is done once. `None` if nothing matches, or a new check is needed and the anomaly cites no
-    /// operations or not all on its key are loaded.
-    pub(crate) fn with_facts(&self, check: &str, anomaly: &Anomaly) -> Option<&Finding> {
-        let stored = self.finding(check, anomaly);
-        let again = || {
-            let results = self.results.as_ref().filter(|_| self.has_all_of(anomaly))?;
-            let all =
-                self.rechecked.get_or_init(|| old_runs::recheck(self.events, self.test.as_ref(), results));
-            old_runs::matching(all, check, anomaly)
-        };
-        let is_settled = |finding: &&Finding| !finding.facts.is_unstated();
-        stored.filter(is_settled).or_else(|| if anomaly.ops.is_empty() { None } else { again() })
-    }
-
-    /// The stored finding of an anomaly. Earlier releases stored none.
-    pub(crate) fn finding(&self, check: &str, anomaly: &Anomaly) -> Option<&Finding> {
-        old_runs::matching(&self.results.as_ref()?.findings, check, anomaly)
+    /// The findings of the results, in display order. Empty without results.
+    pub(crate) fn findings(&self) -> &[Finding] {
+        self.results.as_ref().map_or(&[], |results| &results.findings)
     }
 
     /// The data model that was checked, if it is recorded.
@@ -224,8 +211,8 @@ impl<'h> Contents<'h> {
 
     /// The notes about missing files, then those of the verdict.
     pub(crate) fn all_notes(&self) -> Vec<String> {
-        let noted = self.results.iter().flat_map(|results| &results.notes);
-        self.notes.iter().chain(noted).cloned().collect()
+        let noted = self.results.iter().flat_map(Results::note_texts);
+        self.notes.iter().cloned().chain(noted).collect()
     }
 
     /// Whether the history has timestamps. In one without them, every time is 0.
@@ -270,6 +257,15 @@ pub(crate) fn open_with<T>(
     reading: Reading<'_>,
     show: impl FnOnce(&Contents<'_>) -> Result<T, ReportError>,
 ) -> Result<T, ReportError> {
+    open_as_stored(run, reading, |contents| show(&contents.completed()))
+}
+
+/// Like [`open_with`], but never checks the history, so findings may lack their facts.
+pub(crate) fn open_as_stored<T>(
+    run: &RunFolder,
+    reading: Reading<'_>,
+    show: impl FnOnce(Contents<'_>) -> Result<T, ReportError>,
+) -> Result<T, ReportError> {
     // An error is ignored here, because `Contents::read` reads the file again and reports it.
     let test: Option<TestFile> = run.read_json(&run.test_json()).unwrap_or_default();
     let recording = match Recording::read(run.path(), Reading { test: test.as_ref(), ..reading }) {
@@ -287,7 +283,7 @@ pub(crate) fn open_with<T>(
         if contents.test.as_ref().is_none_or(logs_may_hold_secrets) {
             contents.logs.nodes.iter_mut().for_each(|log| log.is_withheld = true);
         }
-        show(&contents)
+        show(contents)
     })
 }
 
@@ -325,13 +321,6 @@ fn unreadable(file: &Path, reason: String) -> ReportError {
     ReadError { file: file.to_owned(), line: None, reason }.into()
 }
 
-/// Whether the nodes' logs may contain secrets, as those of earlier releases can. If such a release did not record it, any run
-/// with a cluster file counts: its nodes may have inherited any secret.
-fn logs_may_hold_secrets(test: &TestFile) -> bool {
-    let had_cluster_file = test.options.get("cluster").is_some_and(|file| !file.is_null());
-    test.logs_may_hold_secrets.unwrap_or(had_cluster_file)
-}
-
 /// Reads a run's `results.json`. Fails with `NoResults` if there is none.
 pub(crate) fn results_of(run: &RunFolder) -> Result<Results, ReportError> {
     run.read_json(&run.results_json())?
@@ -358,7 +347,7 @@ impl RecordedRun {
     #[must_use]
     pub fn notes(&self) -> Vec<Note> {
         if self.test.typed_notes.is_empty() {
-            self.end.released_notes().collect()
+            self.end.inferred_notes().collect()
         } else {
             self.test.typed_notes.clone()
         }
@@ -378,7 +367,7 @@ impl RecordedRun {
             Some(end) => end.clone(),
             None => folder
                 .read_json::<Results>(&folder.results_json())?
-                .map_or_else(RunEnd::unrecorded, |results| results.end()),
+                .map_or_else(RunEnd::unrecorded, |results| results.inferred_end()),
         };
         Ok(Some(Self { folder, test, end }))
     }

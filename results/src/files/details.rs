@@ -2,35 +2,28 @@
 //!
 //! *Details* are what a report needs to explain a finding, such as which response was wrong and what was expected instead.
 
-use growler_checker::anomaly::Anomaly;
 use growler_checker::evaluation::details::{Setting, details_of};
-use growler_checker::finding::Facts;
 use growler_checker::finding::details::Details;
 use growler_checker::finding::facts::bank::BankFacts;
+use growler_checker::finding::{Facts, Finding};
 use growler_checker::history::Outcome;
 use serde_json::Value;
 
 use super::contents::Contents;
 
 impl Contents<'_> {
-    /// The details of an anomaly, for a report. Unless `is_in_full` is set and all operations on its key are loaded, they may
+    /// The details of a finding, for a report. Unless `is_in_full` is set and all operations on its key are loaded, they may
     /// describe only the wrong response.
-    pub(crate) fn details(&self, check: &str, anomaly: &Anomaly, is_in_full: bool) -> Details {
+    pub(crate) fn details(&self, finding: &Finding, is_in_full: bool) -> Details {
         let given = self.results.as_ref().and_then(|results| results.initial.clone());
-        let initial = given.or_else(|| initial_balance(self, self.facts(check, anomaly)));
+        let initial = given.or_else(|| initial_balance(self, &finding.facts));
         let setting = Setting {
             operations: self.operations,
             model: model(self).unwrap_or_default(),
             promise: promise(self),
             initial: initial.as_ref(),
         };
-        details_of(
-            check,
-            anomaly,
-            self.with_facts(check, anomaly),
-            setting,
-            is_in_full && self.has_all_of(anomaly),
-        )
+        details_of(finding, setting, is_in_full && self.has_all_of(&finding.anomaly))
     }
 }
 

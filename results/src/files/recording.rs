@@ -176,12 +176,11 @@ impl Recording {
     /// short history.
     pub(crate) fn excerpt(&self, results: Option<&Results>) -> Result<Option<Excerpt>, String> {
         let Some(long) = &self.long else { return Ok(None) };
-        let numbered = results.into_iter().flat_map(Results::numbered).map(|(_, anomaly)| anomaly);
-        let all = results
+        let findings = results
             .into_iter()
-            .flat_map(|results| results.checks.values())
-            .flat_map(|check| &check.anomalies);
-        Excerpt::of(long, &self.events, &numbered.chain(all).collect::<Vec<_>>()).map(Some)
+            .flat_map(|results| results.numbered().chain(results.findings_of_all_checks()));
+        let proofs: Vec<_> = findings.map(|finding| &finding.anomaly).collect();
+        Excerpt::of(long, &self.events, &proofs).map(Some)
     }
 }
 

@@ -9,8 +9,8 @@ use std::time::Duration;
 
 use growler_checker::anomaly::{SLO_MISSED, admits};
 use growler_checker::evaluation::is_violation;
-use growler_checker::verdict::{CheckResult, Validity};
-use quick_junit::{NonSuccessKind, Property, Report, TestCase, TestCaseStatus, TestSuite};
+use growler_checker::verdict::{Report, Validity};
+use quick_junit::{NonSuccessKind, Property, TestCase, TestCaseStatus, TestSuite};
 
 use crate::baseline::{Digest, rerun_note};
 use crate::files::contents::{Contents, ReportError, results_of};
@@ -120,7 +120,7 @@ fn check_cases(
         let findings = diagnostics(summary, check);
         let status = match not_done(name, check, cut_short) {
             Some(why) => skipped(why),
-            None => status(results, name, check, expectations, &findings),
+            None => status(check, expectations, &findings),
         };
 
         let mut case = new_case(name, subject, status);
@@ -167,7 +167,7 @@ pub(crate) fn xml(name: &str, mut suite: TestSuite, summary: &Summary) -> Result
     let verdict = format!("verdict: {}", summary.verdict.map_or("none", Verdict::name));
     suite.set_system_out(text(&[vec![verdict], summary.lines(Layout::default())].concat()));
 
-    let mut report = Report::new(name);
+    let mut report = quick_junit::Report::new(name);
     report.add_test_suite(suite);
     report.to_string().map_err(|e| ReportError::Render { what: "junit.xml", reason: e.to_string() })
 }
@@ -182,18 +182,18 @@ fn properties(results: &Results, test: &TestFile) -> Vec<(&'static str, String)>
         properties.push(("report", format!("{run}/index.html")));
         properties.push(("again", test.command_line()));
     }
-    properties.extend(results.notes.iter().map(|note| ("note", note.clone())));
+    properties.extend(results.notes.iter().map(|note| ("note", note.to_string())));
     properties
 }
 
 /// Why a check is reported as skipped, if it is. `cut_short` says whether the run was interrupted.
-fn not_done<'c>(name: &str, check: &'c CheckResult, cut_short: bool) -> Option<&'c str> {
+fn not_done<'c>(name: &str, check: &'c Report, cut_short: bool) -> Option<&'c str> {
     match (name, check.valid) {
         ("recovery", Validity::Valid) if cut_short => {
             Some("the run was cut short before the last heal was measured")
         }
         (_, Validity::Unknown) if cut_short => Some("the run was cut short before it was checked"),
-        _ => check.unchecked(),
+        _ => check.unchecked.as_deref(),
     }
 }
 
@@ -205,20 +205,14 @@ pub(crate) fn skipped(why: &str) -> TestCaseStatus {
 
 /// The status of a check's test case: a `failure` for an anomaly that is not allowed, an `error` if the check or one of
 /// its findings is undecided, and otherwise a success.
-fn status(
-    results: &Results,
-    name: &str,
-    check: &CheckResult,
-    expectations: &Expectations,
-    diagnostics: &[&Diagnostic],
-) -> TestCaseStatus {
-    let found = results.findings_of(name);
-    let forbidden = found.iter().filter(|finding| !expectations.permit_finding(finding, &admits));
+fn status(check: &Report, expectations: &Expectations, diagnostics: &[&Diagnostic]) -> TestCaseStatus {
+    let forbidden = check.findings.iter().filter(|finding| !expectations.permit_finding(finding, &admits));
     let permits = |anomaly: &str| expectations.permit(anomaly, &admits);
     let (proven, unproven): (Vec<_>, Vec<_>) = forbidden.partition(|finding| is_violation(finding, &permits));
     let findings = &finding_lines(diagnostics.iter().copied());
+    let undecided: Vec<_> = check.why_undecided().map(str::to_owned).collect();
     match check.valid {
-        Validity::Invalid if !proven.is_empty() || check.anomalies.is_empty() => {
+        Validity::Invalid if !proven.is_empty() || check.findings.is_empty() => {
             let first = diagnostics.first();
             let kind = first.map_or("violation", |first| &first.kind);
             let message = first.map_or("the check failed", |first| &first.explanation);
@@ -230,8 +224,8 @@ fn status(
             "a finding may be a case of an allowed anomaly",
             findings,
         ),
-        _ if !check.unknown.is_empty() || check.valid == Validity::Unknown => {
-            failed(NonSuccessKind::Error, "unknown", "the check could not decide", &check.unknown)
+        _ if !undecided.is_empty() || check.valid == Validity::Unknown => {
+            failed(NonSuccessKind::Error, "unknown", "the check could not decide", &undecided)
         }
         _ => TestCaseStatus::success(),
     }
@@ -252,7 +246,7 @@ fn whole_status(results: &Results, is_reported: bool) -> TestCaseStatus {
     if results.verdict == Verdict::Violation && is_reported {
         return TestCaseStatus::success();
     }
-    verdict_status(results.verdict, &results.reasons)
+    verdict_status(results.verdict, &results.reason_texts())
 }
 
 /// The status of a test case for a verdict: a success for a pass, a `failure` for a violation, and otherwise an `error`. The
@@ -284,9 +278,8 @@ pub(crate) fn text(lines: &[String]) -> String {
 }
 
 /// The summary's findings whose kinds of anomaly this check reported, in the summary's order.
-fn diagnostics<'s>(summary: &'s Summary, check: &CheckResult) -> Vec<&'s Diagnostic> {
-    let is_reported =
-        |finding: &&Diagnostic| check.anomalies.iter().any(|anomaly| anomaly.kind == finding.kind);
+fn diagnostics<'s>(summary: &'s Summary, check: &Report) -> Vec<&'s Diagnostic> {
+    let is_reported = |finding: &&Diagnostic| check.findings.iter().any(|found| found.name() == finding.kind);
     summary.findings.iter().filter(is_reported).collect()
 }
 

@@ -8,7 +8,7 @@ mod staleness;
 
 use std::collections::BTreeMap;
 
-use growler_checker::verdict::{CheckResult, Validity};
+use growler_checker::verdict::{Report, Validity};
 use serde::Serialize;
 use serde_json::Value;
 
@@ -112,7 +112,7 @@ pub(super) fn section(contents: &Contents<'_>) -> Option<Section> {
         let mut block = build(&Stats::of(&result.stats));
         let is_measured = block.only_measured && result.valid == Validity::Valid;
         block.answer = if is_measured { "measured" } else { result_name(result) };
-        block.undecided.clone_from(&result.unknown);
+        block.undecided = result.why_undecided().map(str::to_owned).collect();
         (!block.is_empty()).then_some(block)
     };
     let blocks: Vec<Block> = CHECKS.iter().filter_map(block).collect();
@@ -120,9 +120,9 @@ pub(super) fn section(contents: &Contents<'_>) -> Option<Section> {
     (!blocks.is_empty()).then_some(Section { title, blocks })
 }
 
-pub(super) fn result_name(result: &CheckResult) -> &'static str {
+pub(super) fn result_name(result: &Report) -> &'static str {
     match result.valid {
-        Validity::Valid if result.unchecked().is_some() => "not checked",
+        Validity::Valid if result.unchecked.is_some() => "not checked",
         Validity::Valid => "held",
         Validity::Invalid => "broken",
         Validity::Unknown => "unknown",

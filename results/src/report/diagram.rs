@@ -22,9 +22,8 @@ mod range;
 mod stream;
 mod table;
 
-use growler_checker::finding::Facts;
+use growler_checker::finding::Finding;
 use growler_checker::finding::details::{Details, Expected, Shape};
-use growler_checker::verdict::Anomaly;
 use minijinja::Value;
 use minijinja::value::Serde;
 use serde::Serialize;
@@ -52,13 +51,10 @@ pub(super) const STYLE: &str = concat!(
     include_str!("picture/picture.css"),
 );
 
-/// The inputs of a diagram: one finding, with its check, facts and details, and the contents of its run.
+/// The inputs of a diagram: one finding, with its full details, and the contents of its run.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Subject<'a> {
-    /// The check that found it.
-    pub(super) check: &'a str,
-    pub(super) anomaly: &'a Anomaly,
-    pub(super) facts: &'a Facts,
+    pub(super) finding: &'a Finding,
     pub(super) details: &'a Details,
     pub(super) contents: &'a Contents<'a>,
 }
@@ -86,10 +82,10 @@ pub(super) fn draw(subject: Subject<'_>) -> Option<Diagram> {
         return Some(pages);
     }
 
-    match Shape::of(subject.facts, subject.anomaly, subject.details) {
+    match Shape::of(&subject.finding.facts, &subject.finding.anomaly, subject.details) {
         // These diagrams need more operations than an abridged history holds.
         Shape::Call(_) | Shape::Index(_) | Shape::Stream(_) if subject.contents.abridged.is_some() => None,
-        Shape::Value(_) if !subject.contents.has_all_of(subject.anomaly) => None,
+        Shape::Value(_) if !subject.contents.has_all_of(&subject.finding.anomaly) => None,
         Shape::Requests => api::draw(subject),
         Shape::Call(facts) => pagination::of_call(subject, facts),
         Shape::Index(facts) => index::draw(subject, facts),

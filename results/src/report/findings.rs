@@ -9,6 +9,7 @@
 use std::collections::BTreeSet;
 
 use growler_checker::collections::index_sort::IndexSort;
+use growler_checker::finding::Finding;
 use growler_checker::verdict::collector::KEPT as FINDINGS_KEPT;
 use growler_checker::verdict::{Anomaly, Dropped, Facet, Precedence};
 use serde::Serialize;
@@ -58,7 +59,7 @@ pub(super) struct Findings {
 }
 
 impl Findings {
-    fn all(&self) -> impl Iterator<Item = &Finding> {
+    fn all(&self) -> impl Iterator<Item = &Entry> {
         self.groups.iter().flat_map(|group| &group.findings)
     }
 
@@ -98,7 +99,7 @@ struct Group {
     /// How many of them `results.json` lists.
     listed: usize,
     /// The findings on the page, the simplest first. Never empty.
-    findings: Vec<Finding>,
+    findings: Vec<Entry>,
 }
 
 #[derive(Debug, Serialize)]
@@ -111,8 +112,9 @@ struct IncidentHeading {
     kinds: Vec<(String, usize)>,
 }
 
+/// A finding as the page shows it.
 #[derive(Debug, Default, Serialize)]
-struct Finding {
+struct Entry {
     /// Its number on the page, from 1, which is also its anchor.
     number: usize,
     kind: String,
@@ -178,49 +180,43 @@ struct StepRow {
     outcome: &'static str,
 }
 
-/// The anomalies on the page, in the order of their numbers and each with its check's name, and the number of those
-/// that do not fit. Anomalies of one name that cite no operations count as one.
-pub(super) fn numbered<'c>(contents: &'c Contents<'_>) -> (Vec<(&'c str, &'c Anomaly)>, usize) {
+/// The findings on the page, in the order of their numbers, and the number of those that do not fit. Findings of one name that
+/// cite no operations count as one.
+pub(super) fn numbered<'c>(contents: &'c Contents<'_>) -> (Vec<&'c Finding>, usize) {
     let mut all = contents.results.iter().flat_map(Results::numbered);
     let listed = all.by_ref().take(LISTED_MAX).collect();
     (listed, all.count())
 }
 
-/// All anomalies that the results list, each with its check's name, in display order.
-pub(super) fn anomalies<'c>(contents: &'c Contents<'_>) -> impl Iterator<Item = (&'c str, &'c Anomaly)> {
-    contents.results.iter().flat_map(|results| results.all_worth_telling())
-}
-
 pub(super) fn findings(
     contents: &Contents<'_>,
-    listed: &[(&str, &Anomaly)],
+    listed: &[&Finding],
     unlisted: usize,
     folder: &str,
     axis: Axis,
 ) -> Findings {
     let mut seen = BTreeSet::new();
-    let all = listed.iter().zip(1..).map(|(&(check, anomaly), number)| {
-        let situation = Situation::of(contents, check, anomaly, number <= DETAILED_MAX);
-        let mut finding = brief(contents, check, anomaly, situation.as_ref(), axis);
-        finding.number = number;
-        finding.command = exchanges::command(contents, folder, number);
+    let all = listed.iter().zip(1..).map(|(&finding, number)| {
+        let situation = Situation::of(contents, finding, number <= DETAILED_MAX);
+        let mut entry = brief(contents, finding, situation.as_ref(), axis);
+        entry.number = number;
+        entry.command = exchanges::command(contents, folder, number);
         if situation.as_ref().is_some_and(Situation::follows_fault) {
-            finding.shrink = contents.shrink_line(folder, &anomaly.kind);
+            entry.shrink = contents.shrink_line(folder, finding.name());
         }
         if number <= PICTURED_MAX {
-            let details = &contents.details(check, anomaly, number <= DETAILED_MAX);
-            let subject =
-                Subject { check, anomaly, facts: contents.facts(check, anomaly), details, contents };
+            let details = &contents.details(finding, number <= DETAILED_MAX);
+            let subject = Subject { finding, details, contents };
             if number <= DETAILED_MAX {
-                finding = detailed(finding, subject, situation.as_ref(), axis, &mut seen);
+                entry = detailed(entry, subject, situation.as_ref(), axis, &mut seen);
             } else {
-                finding.picture = picture(subject, axis);
+                entry.picture = picture(subject, axis);
             }
         }
-        finding
+        entry
     });
 
-    let (in_incidents, others): (Vec<_>, Vec<_>) = all.partition(Finding::belongs_to_incident);
+    let (in_incidents, others): (Vec<_>, Vec<_>) = all.partition(Entry::belongs_to_incident);
     let mut groups = match incidents_of(&in_incidents).filter(|_| has_incidents(contents)) {
         Some(incidents) => {
             let names = in_incidents.iter().map(|finding| finding.kind.clone()).collect();
@@ -237,7 +233,7 @@ pub(super) fn findings(
         .map(|(_, total)| total)
         .fold(0, u64::saturating_add);
     Findings {
-        only_counted: total.saturating_sub(anomalies(contents).count() as u64),
+        only_counted: total.saturating_sub(contents.findings().len() as u64),
         groups,
         detailed_max: DETAILED_MAX,
         marked_max: FINDINGS_KEPT,
@@ -246,7 +242,7 @@ pub(super) fn findings(
     }
 }
 
-impl Finding {
+impl Entry {
     fn belongs_to_incident(&self) -> bool {
         self.period.is_some() && !self.allowed && self.is_dated_closely
     }
@@ -258,7 +254,7 @@ impl Finding {
 
 /// Clusters the findings into incidents by time. `None` if a list by kind is easier to read: there are more than
 /// `INCIDENTS_MAX` incidents, or none has findings of several kinds.
-fn incidents_of(findings: &[Finding]) -> Option<Incidents> {
+fn incidents_of(findings: &[Entry]) -> Option<Incidents> {
     let periods = findings.iter().filter_map(|finding| finding.period);
     let incidents = Incidents::of(periods.map(|period| (period.from_ns, period.to_ns)));
 
@@ -269,7 +265,7 @@ fn incidents_of(findings: &[Finding]) -> Option<Incidents> {
     (count <= INCIDENTS_MAX && names.len() > count).then_some(incidents)
 }
 
-fn by_incident(findings: Vec<Finding>, incidents: &Incidents) -> impl Iterator<Item = Group> {
+fn by_incident(findings: Vec<Entry>, incidents: &Incidents) -> impl Iterator<Item = Group> {
     let parts = grouped(findings.into_iter().map(|finding| (finding.incident_index(incidents), finding)));
     parts.into_iter().map(|(index, members)| {
         let Incident { from_ns, to_ns } = incidents.all()[index];
@@ -283,11 +279,7 @@ fn by_incident(findings: Vec<Finding>, incidents: &Incidents) -> impl Iterator<I
 
 /// Groups the findings by kind and label (such as `allowed`), each group in the order of their numbers. `in_incidents`
 /// has the kinds of the findings that are listed under an incident instead.
-fn by_kind(
-    contents: &Contents<'_>,
-    mut findings: Vec<Finding>,
-    in_incidents: BTreeSet<String>,
-) -> Vec<Group> {
+fn by_kind(contents: &Contents<'_>, mut findings: Vec<Entry>, in_incidents: BTreeSet<String>) -> Vec<Group> {
     findings.sort_by_key(|finding| finding.number);
     let parts = grouped(findings.into_iter().map(|finding| ((finding.kind.clone(), finding.label), finding)));
     let kinds: Vec<String> = parts.iter().map(|((kind, _), _)| kind.clone()).chain(in_incidents).collect();
@@ -307,7 +299,7 @@ fn by_kind(
 fn counts(contents: &Contents<'_>, kind: &str) -> (usize, usize) {
     let mut totals = contents.results.iter().flat_map(Results::totals);
     let total = totals.find(|(name, _)| *name == kind).and_then(|(_, total)| usize::try_from(total).ok());
-    (total.unwrap_or(usize::MAX), anomalies(contents).filter(|(_, anomaly)| anomaly.kind == kind).count())
+    (total.unwrap_or(usize::MAX), contents.findings().iter().filter(|one| one.name() == kind).count())
 }
 
 /// The explanations of the other findings of `first`'s kind that cite no operations, which are shown as part of `first`.
@@ -317,27 +309,23 @@ fn other_explanations(contents: &Contents<'_>, first: &Anomaly) -> Vec<String> {
         return Vec::new();
     }
 
-    let alike = anomalies(contents).filter(|(_, other)| other.ops.is_empty() && other.kind == first.kind);
-    alike.skip(1).map(|(_, other)| other.explanation.clone()).collect()
+    let all = contents.findings().iter().map(|other| &other.anomaly);
+    let alike = all.filter(|other| other.ops.is_empty() && other.kind == first.kind);
+    alike.skip(1).map(|other| other.explanation.clone()).collect()
 }
 
 /// Builds the fields that every finding has, even one that is not shown in full.
-fn brief(
-    contents: &Contents<'_>,
-    check: &str,
-    anomaly: &Anomaly,
-    situation: Option<&Situation<'_>>,
-    axis: Axis,
-) -> Finding {
+fn brief(contents: &Contents<'_>, finding: &Finding, situation: Option<&Situation<'_>>, axis: Axis) -> Entry {
+    let Finding { check, anomaly, facts, .. } = finding;
+    let standing = contents.results.as_ref().map(|results| results.standing(finding)).unwrap_or_default();
     let surroundings = situation.map(|situation| situation.surroundings);
     let span = situation.map(|situation| situation.span);
 
-    Finding {
+    Entry {
         kind: anomaly.kind.clone(),
         key: anomaly.key.as_ref().map(|key| visible(&key.to_string()).into_owned()),
         explanation: anomaly.explanation.clone(),
-        is_dated_closely: situation
-            .is_some_and(|situation| situation.is_dated_closely(contents.facts(check, anomaly))),
+        is_dated_closely: situation.is_some_and(|situation| situation.is_dated_closely(facts)),
         period: span.filter(|_| contents.has_times()).map(|(from_ns, to_ns)| Period {
             from_ns,
             to_ns,
@@ -351,31 +339,28 @@ fn brief(
             .map(|text| sentence_case(&text))
             .collect(),
         operations: shown_proof(anomaly).to_vec(),
-        wrong: contents.details(check, anomaly, false).wrong,
+        wrong: contents.details(finding, false).wrong,
         others: other_explanations(contents, anomaly),
         title: meaning::title(&anomaly.kind),
         meaning: meaning::of(&anomaly.kind),
         forbidden: meaning::forbidden(check, contents.promise()),
-        allowed: contents
-            .results
-            .iter()
-            .any(|results| results.allowed.contains(&anomaly.kind) || results.passes_baseline(anomaly)),
-        label: contents.results.as_ref().and_then(|results| results.label(anomaly)),
-        ..Finding::default()
+        allowed: standing.is_accepted(),
+        label: standing.label(),
+        ..Entry::default()
     }
 }
 
 /// Completes `brief` with the diagrams, operations, node logs and recorded requests of a finding that is shown in full.
 /// `seen` holds the indexes of the operations that already have a row in the report, and is updated.
 fn detailed<'c>(
-    brief: Finding,
+    brief: Entry,
     subject: Subject<'c>,
     situation: Option<&Situation<'c>>,
     axis: Axis,
     seen: &mut BTreeSet<u64>,
-) -> Finding {
-    let Subject { check, anomaly, facts, contents, .. } = subject;
-    let stored = contents.finding(check, anomaly);
+) -> Entry {
+    let Subject { finding, contents, .. } = subject;
+    let Finding { anomaly, facts, .. } = finding;
     let story = tell(anomaly, contents.operations, contents.plan.as_ref(), axis.run_ns);
     let replicas = replicas(subject, axis.run_ns);
     let surroundings = situation.map(|situation| {
@@ -388,11 +373,11 @@ fn detailed<'c>(
     let steps = story.iter().filter(|_| needs_steps);
     let steps = steps.flat_map(|story| story.steps.iter().map(move |step| (story, step)));
     let headline = ApiStory::of(facts).map(|story| story.headline);
-    Finding {
+    Entry {
         diagram: diagram::draw(subject),
         exchanges: exchanges::section(contents, brief.number, anomaly, headline.is_none()),
-        count: stored.map_or(1, |finding| finding.count),
-        also_fits: stored.map(|finding| join_and(&finding.also_fits, "or")).unwrap_or_default(),
+        count: finding.count,
+        also_fits: join_and(&finding.also_fits, "or"),
         circle: anomaly.cycle.iter().map(precedence).collect(),
         steps: steps.map(|(story, step)| step_row(story, step, seen)).collect(),
         omitted: story.as_ref().map_or(0, |story| story.omitted),
@@ -409,7 +394,8 @@ fn detailed<'c>(
 /// The picture of a finding's operations. `None` if there are too many, and for a finding of the check `api`, whose
 /// requests come from one client and need no lanes.
 fn picture(subject: Subject<'_>, axis: Axis) -> Option<Picture> {
-    let Subject { anomaly, facts, details, contents, .. } = subject;
+    let Subject { finding, details, contents } = subject;
+    let Finding { anomaly, facts, .. } = finding;
     // `tell` truncates a long context at its end, so the wrong response goes first.
     let others = anomaly.context.iter().copied().filter(|&index| Some(index) != details.wrong);
     let others = others.filter(|&index| !is_long_after(contents, index, details.wrong));

@@ -45,7 +45,7 @@ fn figures(contents: &Contents<'_>, performance: Option<&Performance>) -> Vec<Fi
         let broken = results.checks.values().filter(|check| check.valid == Validity::Invalid).count();
         let unknown = results.checks.len() - held - broken;
         let unknown = if unknown > 0 { format!(", {unknown} unknown") } else { String::new() };
-        let unchecked = results.checks.values().filter(|check| check.unchecked().is_some()).count();
+        let unchecked = results.checks.values().filter(|check| check.unchecked.is_some()).count();
         let rest = if unchecked > 0 { format!(", {unchecked} not checked") } else { String::new() };
         let note = format!("{} valid, {broken} invalid{unknown}{rest}", held.saturating_sub(unchecked));
         figures.push(Figure { name: "checks", value: count(results.checks.len() as u64), note });

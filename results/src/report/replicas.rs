@@ -62,7 +62,8 @@ struct Row {
 /// Compares the replicas of the key of the finding `subject`, in a run that lasted `run_ns`. `None` if the finding is not
 /// about the final state, or the key has no final reads.
 pub(super) fn replicas(subject: Subject<'_>, run_ns: u64) -> Option<Replicas> {
-    let Subject { anomaly, details, contents, .. } = subject;
+    let Subject { finding, details, contents } = subject;
+    let anomaly = &finding.anomaly;
     let compared = details.replicas.as_ref()?;
     let of_key: Vec<_> =
         contents.operations.iter().filter(|op| op.invocation.key == anomaly.key).copied().collect();

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use growler_checker::collections::collect_tree::CollectTree;
 use growler_checker::collections::index_sort::IndexSort;
 use growler_checker::model::descriptor::ModelKind;
-use growler_checker::verdict::CheckResult;
+use growler_checker::verdict::Report;
 use minijinja::value::Serde;
 use minijinja::{Value, context};
 use serde_json::Value as Json;
@@ -39,16 +39,16 @@ pub(super) fn tables(
     }
 }
 
-fn check((name, check): (&String, &CheckResult)) -> Value {
+fn check((name, check): (&String, &Report)) -> Value {
     let has_section = convergence::shows_stats(name) || copies::shows_stats(name);
     let is_in_section = |value: &Json| has_section && (value.is_object() || value.is_array());
-    let stats = check.measurements().filter(|(_, value)| !is_in_section(value));
+    let stats = check.stats.iter().filter(|(_, value)| !is_in_section(value));
     let stats = stats.map(|(name, value)| format!("{} {}", name.replace('_', " "), number_or_json(value)));
     context! {
         name,
         answer => convergence::result_name(check),
         anomalies => Serde(Vec::from_iter(counts_by_name(check))),
-        unknown => check.unknown.iter().map(String::as_str).chain(check.unchecked()).collect::<Value>(),
+        unknown => check.why_undecided().chain(check.unchecked.as_deref()).collect::<Value>(),
         stats => stats.collect::<Vec<_>>().join(", "),
     }
 }

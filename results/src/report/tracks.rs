@@ -100,13 +100,13 @@ fn unlisted_anomalies(contents: &Contents<'_>, findings: &Findings, axis: Axis) 
 
     let listed = findings.count();
     let mut marks = BTreeMap::new();
-    for (at, (check, anomaly)) in contents.results.iter().flat_map(Results::numbered).enumerate() {
-        let details = contents.details(check, anomaly, false);
+    for (at, finding) in contents.results.iter().flat_map(Results::numbered).enumerate() {
+        let details = contents.details(finding, false);
         let indexes = details.wrong.filter(|_| at >= listed).into_iter().chain(details.unlisted);
 
         for op in indexes.filter_map(|index| contents.operation(index)).filter(|_| contents.has_times()) {
             let ns = op.start_ns();
-            let about = format!("{}, not listed: {}", visible(&anomaly.kind), seconds(ns));
+            let about = format!("{}, not listed: {}", visible(finding.name()), seconds(ns));
             let mark = context! { interval => Serde(axis.interval(ns, ns)), about, op => op.index };
             marks.entry(ns / (axis.run_ns / PARTS).max(1)).or_insert(mark);
         }

@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use growler_checker::anomaly::descriptor::Descriptor;
 use growler_checker::collections::collect_tree::CollectTree;
 use growler_checker::collections::index_sort::IndexSort;
+use growler_checker::finding::Finding;
 use growler_checker::promise;
-use growler_checker::verdict::Anomaly;
 
 use super::case::{Oracle, ReproCase};
 use crate::analysis::finding_context::Situation;
@@ -28,8 +28,7 @@ const SENTENCE_CHARS_MAX: usize = 400;
 
 pub(super) struct BugReport<'a> {
     pub(super) number: usize,
-    pub(super) check: &'a str,
-    pub(super) anomaly: &'a Anomaly,
+    pub(super) finding: &'a Finding,
     pub(super) test: &'a TestFile,
     pub(super) exchanges: Result<&'a FindingExchanges, &'static str>,
     pub(super) case: Option<ReproCase>,
@@ -40,10 +39,10 @@ pub(super) struct BugReport<'a> {
 impl BugReport<'_> {
     pub(super) fn title(&self) -> String {
         if let Some(story) = &self.story {
-            return format!("{}: {}", self.anomaly.kind, story.headline);
+            return format!("{}: {}", self.finding.name(), story.headline);
         }
-        let key = self.anomaly.key.as_ref().map(|key| format!(" on {key}")).unwrap_or_default();
-        format!("{}{key}", self.anomaly.kind)
+        let key = self.finding.anomaly.key.as_ref().map(|key| format!(" on {key}")).unwrap_or_default();
+        format!("{}{key}", self.finding.name())
     }
 
     /// Renders the report, and also returns whether a fault had begun by the end of the finding's operations.
@@ -51,7 +50,7 @@ impl BugReport<'_> {
     pub(super) fn render(&self, contents: &Contents<'_>, no_script: Option<&str>) -> (String, bool) {
         let test = self.test;
         let end_ns = contents.end_ns();
-        let story = tell(self.anomaly, contents.operations, None, end_ns);
+        let story = tell(&self.finding.anomaly, contents.operations, None, end_ns);
         let (from, to) = story.as_ref().map_or((0, end_ns), |story| story.span);
         let after_fault = contents.faults().any(|fault| fault.overlaps(0, to, end_ns));
         let steps = story.iter().flat_map(|story| &story.steps).map(step_line);
@@ -85,7 +84,7 @@ impl BugReport<'_> {
     /// A Markdown paragraph on the faults and leaders at the time of the finding. Empty unless a fault had recently been
     /// healed or a leader is known.
     fn situation(&self, contents: &Contents<'_>) -> String {
-        let Some(situation) = Situation::of(contents, self.check, self.anomaly, true) else {
+        let Some(situation) = Situation::of(contents, self.finding, true) else {
             return String::new();
         };
         // Without a recently healed fault or a known leader, the paragraph would only repeat the list of active faults.
@@ -125,11 +124,11 @@ impl BugReport<'_> {
     }
 
     fn observed(&self) -> String {
-        format!("{}.", sentence_case(self.anomaly.explanation.trim()).trim_end_matches('.'))
+        format!("{}.", sentence_case(self.finding.anomaly.explanation.trim()).trim_end_matches('.'))
     }
 
     fn expected(&self) -> String {
-        let own = Descriptor::of(&self.anomaly.kind).and_then(|kind| kind.expected);
+        let own = Descriptor::of(self.finding.name()).and_then(|kind| kind.expected);
         match (own, promise::find(&self.test.promise)) {
             (Some(text), _) => text.to_owned(),
             (None, Some(model)) => format!("The consistency model `{}` holds: {}.", model.name, model.about),
@@ -138,11 +137,11 @@ impl BugReport<'_> {
     }
 
     fn rule(&self) -> String {
-        let definition = Descriptor::of(&self.anomaly.kind).map(|kind| format!(": {}", kind.about));
+        let definition = Descriptor::of(self.finding.name()).map(|kind| format!(": {}", kind.about));
         let rule = format!(
             "The {} check forbids {}{}.",
-            self.check,
-            self.anomaly.kind,
+            self.finding.check,
+            self.finding.name(),
             definition.unwrap_or_default()
         );
         let exchanges = self.exchanges.iter().flat_map(|finding| &finding.exchanges);

@@ -40,13 +40,13 @@ impl SuiteRepro {
             let Some(path) = run.run.as_ref().and_then(|path| folder.directory(path)) else { continue };
             let added = RunFolder::open(&path).map_err(ReproError::from).and_then(|run| {
                 let source = Source::read(&run)?;
-                for (number, (_, anomaly)) in (1..).zip(source.results.numbered()) {
-                    let cause = ApiStory::of(source.facts(anomaly)).map(|story| story.headline);
-                    let at = *chosen.entry((anomaly.kind.clone(), cause)).or_insert(all.len());
+                for (number, finding) in (1..).zip(source.results.numbered()) {
+                    let cause = ApiStory::of(&finding.facts).map(|story| story.headline);
+                    let at = *chosen.entry((finding.name().to_owned(), cause)).or_insert(all.len());
                     let has_script = |one: &Self| one.repro.as_ref().is_ok_and(|repro| repro.script.is_ok());
                     if all
                         .get(at)
-                        .is_none_or(|known| !has_script(known) && source.script(number, anomaly).is_ok())
+                        .is_none_or(|known| !has_script(known) && source.script(number, finding).is_ok())
                     {
                         let repro = Self { name: name.clone(), repro: source.repro(number) };
                         match all.get_mut(at) {

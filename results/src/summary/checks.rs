@@ -4,7 +4,7 @@
 //! performance figure. *Sensitivity* is the fraction of *mutations*, errors injected into the history, that the checks detect.
 
 use growler_checker::sensitivity::is_judged;
-use growler_checker::verdict::CheckResult;
+use growler_checker::verdict::Report;
 use growler_checker::verdict::stats::Stats;
 use growler_checker::verdict::status::CheckStatus;
 
@@ -36,25 +36,25 @@ pub(super) fn inapplicable(results: &Results) -> Vec<Fact> {
 }
 
 /// All checks except that of the objectives, which get their own lines.
-fn checks(results: &Results) -> impl Iterator<Item = (&String, &CheckResult)> {
+fn checks(results: &Results) -> impl Iterator<Item = (&String, &Report)> {
     results.checks.iter().filter(|(name, _)| *name != CHECK)
 }
 
 /// Whether a check had nothing to examine and that is harmless, as for `recovery` in a run without faults. It is never
 /// harmless for a check of the consistency model.
-fn is_inapplicable(name: &str, check: &CheckResult) -> bool {
+fn is_inapplicable(name: &str, check: &Report) -> bool {
     matches!(CheckStatus::of(check), CheckStatus::NotExamined(_)) && !is_of_the_promise(name)
 }
 
-fn outcome(results: &Results, check: &CheckResult) -> String {
+fn outcome(results: &Results, check: &Report) -> String {
     let word = match CheckStatus::of(check) {
         CheckStatus::Passed => "valid",
         CheckStatus::Failed => "INVALID",
         CheckStatus::Undecided => "unknown",
         CheckStatus::NotExamined(why) => return format!("not checked ({why})"),
     };
-    let is_known =
-        !check.anomalies.is_empty() && check.anomalies.iter().all(|a| results.allowed.contains(&a.kind));
+    let is_known = !check.findings.is_empty()
+        && check.findings.iter().all(|one| results.allowed.contains(&one.anomaly.kind));
     let excuse = match &results.baseline {
         // A case or a feature of `api` can fail the comparison with the baseline even if all findings are allowed.
         Some(changes) if changes.is_worse() || changes.incomparable_cases().next().is_some() => "",
@@ -66,7 +66,7 @@ fn outcome(results: &Results, check: &CheckResult) -> String {
 
 /// A clause for the line of the check `convergence`: `, converged within 1.20 s of the last write or heal`. Empty unless the
 /// check passed and measured that time.
-fn time_to_converge(check: &CheckResult) -> String {
+fn time_to_converge(check: &Report) -> String {
     let time_ns = time_to_converge_ns(|stat| check.stats.value(stat));
     let time_ns = time_ns.filter(|_| CheckStatus::of(check) == CheckStatus::Passed);
     time_ns
@@ -77,7 +77,7 @@ fn time_to_converge(check: &CheckResult) -> String {
 /// A line for each of up to `REACHES_MAX` keys that says how far the search for a valid order got, which users of other
 /// checkers expect to see. Empty if the results belong to a run, which has its report for that, and not to a history
 /// alone.
-fn reaches(results: &Results, check: &CheckResult) -> Vec<String> {
+fn reaches(results: &Results, check: &Report) -> Vec<String> {
     let reaches = check.reach.iter().filter(|reach| results.run.is_none() && reach.ordered != Some(0));
     let mut lines = Vec::new();
     for reach in reaches.take(REACHES_MAX) {
@@ -154,7 +154,8 @@ pub(super) fn performance(results: &Results) -> Vec<Fact> {
 
     let caveats = performance.starved.iter().chain(&performance.notes);
     if let Some(last) = facts.last_mut() {
-        last.parts = caveats.filter(|caveat| !results.notes.contains(caveat)).cloned().collect();
+        let notes = results.note_texts();
+        last.parts = caveats.filter(|caveat| !notes.contains(caveat)).cloned().collect();
     }
     facts
 }

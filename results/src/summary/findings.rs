@@ -5,7 +5,6 @@ use growler_checker::finding::api_parts::remarks;
 use growler_checker::finding::facts::eventual::EventualFacts;
 use growler_checker::finding::register_parts::repeated_write;
 use growler_checker::finding::{Facts, Finding, Verification};
-use growler_checker::verdict::Anomaly;
 
 use super::diagnostic::Diagnostic;
 use super::{incidents, operations, requests};
@@ -21,15 +20,11 @@ const WITH_EVIDENCE_MAX: usize = 100;
 /// The most characters kept of an explanation. The report has all of it.
 const EXPLANATION_CHARS_MAX: usize = 4_000;
 
-/// An anomaly, and the name of the check that found it.
-type Found<'c> = (&'c str, &'c Anomaly);
-
 /// One diagnostic for each group of findings with the same name and status: the most severe first, and those that do not
 /// fail the run last. Only the first `WITH_EVIDENCE_MAX` get evidence. Empty if there are no results.
 pub(super) fn diagnostics(contents: &Contents<'_>) -> Vec<Diagnostic> {
     let Some(results) = &contents.results else { return Vec::new() };
-    let all = results.all_worth_telling().into_iter();
-    let groups = grouped(all.map(|found| (group_of(contents, results, found), found)));
+    let groups = grouped(results.findings.iter().map(|finding| (group_of(results, finding), finding)));
     let totals = results.totals();
 
     let mut diagnostics = Vec::new();
@@ -40,7 +35,7 @@ pub(super) fn diagnostics(contents: &Contents<'_>) -> Vec<Diagnostic> {
         let total = totals.iter().find(|(name, _)| name == kind && has_all_of_kind);
         let count = total.map_or(members.len() as u64, |(_, total)| *total);
 
-        let mut diagnostic = Diagnostic { count, ..without_evidence(contents, results, members[0]) };
+        let mut diagnostic = Diagnostic { count, ..without_evidence(results, members[0]) };
         if diagnostics.len() < WITH_EVIDENCE_MAX {
             add_evidence(&mut diagnostic, contents, members[0]);
         }
@@ -56,18 +51,13 @@ pub(super) fn diagnostics(contents: &Contents<'_>) -> Vec<Diagnostic> {
 
 /// The key by which findings are grouped into one diagnostic: their name, their status (such as forbidden, allowed or known to
 /// the baseline), and for `api` also the headline, which names the features involved.
-fn group_of<'c>(
-    contents: &Contents<'_>,
-    results: &Results,
-    (check, anomaly): Found<'c>,
-) -> (&'c str, Standing, Option<String>) {
-    let headline = contents.finding(check, anomaly).and_then(|finding| requests::title(&finding.facts));
-    (&anomaly.kind, results.standing(anomaly), headline)
+fn group_of<'f>(results: &Results, finding: &'f Finding) -> (&'f str, Standing, Option<String>) {
+    (finding.name(), results.standing(finding), requests::title(&finding.facts))
 }
 
-fn without_evidence(contents: &Contents<'_>, results: &Results, (check, anomaly): Found<'_>) -> Diagnostic {
-    let finding = contents.finding(check, anomaly);
-    let headline = finding.and_then(|finding| requests::title(&finding.facts));
+fn without_evidence(results: &Results, finding: &Finding) -> Diagnostic {
+    let anomaly = &finding.anomaly;
+    let headline = requests::title(&finding.facts);
     // The key of a finding of `api` is only the name of a table.
     let key = anomaly.key.as_ref().filter(|_| headline.is_none());
     let on_key = key.map(|key| format!(" on {}", clipped(&key.to_string())));
@@ -76,36 +66,36 @@ fn without_evidence(contents: &Contents<'_>, results: &Results, (check, anomaly)
         kind: anomaly.kind.clone(),
         subject: format!("{}{}", anomaly.kind, on_key.unwrap_or_default()),
         title: headline.unwrap_or_else(|| meaning::title(&anomaly.kind).to_owned()),
-        standing: results.standing(anomaly),
+        standing: results.standing(finding),
         has_steps: !anomaly.dependencies.is_empty(),
         explanation: clip(&anomaly.explanation, EXPLANATION_CHARS_MAX),
         ..Diagnostic::default()
     }
 }
 
-fn add_evidence(diagnostic: &mut Diagnostic, contents: &Contents<'_>, (check, anomaly): Found<'_>) {
-    let finding = contents.finding(check, anomaly);
-    if let Some(Facts::Api(facts)) = finding.map(|finding| &finding.facts) {
+fn add_evidence(diagnostic: &mut Diagnostic, contents: &Contents<'_>, finding: &Finding) {
+    if let Facts::Api(facts) = &finding.facts {
         diagnostic.evidence = requests::rows(facts);
         diagnostic.gist = requests::gist(facts);
         diagnostic.is_self_evident = true;
         diagnostic.notes = remarks(facts);
-    } else if let Some(excerpt) = operations::excerpt(contents, check, anomaly) {
+    } else if let Some(excerpt) = operations::excerpt(contents, finding) {
         diagnostic.is_self_evident =
-            excerpt.is_complete && contents.has_times() && finding.is_some_and(is_plain_register_finding);
+            excerpt.is_complete && contents.has_times() && is_plain_register_finding(finding);
         diagnostic.evidence = excerpt.rows;
     }
 
-    if let Some(Facts::Register(facts)) =
-        finding.map(|finding| &finding.facts).filter(|_| diagnostic.is_self_evident)
+    if let Facts::Register(facts) = &finding.facts
+        && diagnostic.is_self_evident
     {
         diagnostic.notes.extend(repeated_write(facts));
     }
 
-    let also_fits = finding.map(|finding| &finding.also_fits).filter(|names| !names.is_empty());
-    diagnostic.notes.extend(also_fits.map(|names| other_causes(names)));
+    if !finding.also_fits.is_empty() {
+        diagnostic.notes.push(other_causes(&finding.also_fits));
+    }
 
-    let Some(situation) = Situation::of(contents, check, anomaly, true) else { return };
+    let Some(situation) = Situation::of(contents, finding, true) else { return };
     if let Occurrence::Crash(crash) = situation.occurrence {
         diagnostic.evidence = last_lines(contents, crash);
     }

@@ -47,14 +47,13 @@ fn moments<'r>(contents: &Contents<'_>, results: &'r Results) -> Vec<(&'r str, (
     }
 
     let mut moments = Vec::new();
-    for (check, anomaly) in results.numbered().take(DATED_MAX) {
-        if results.standing(anomaly).is_accepted() {
+    for finding in results.numbered().take(DATED_MAX) {
+        if results.standing(finding).is_accepted() {
             continue;
         }
-        let facts = contents.facts(check, anomaly);
-        let situation = Situation::of(contents, check, anomaly, false);
-        let situation = situation.filter(|situation| situation.is_dated_closely(facts));
-        moments.extend(situation.map(|situation| (anomaly.kind.as_str(), situation.span)));
+        let situation = Situation::of(contents, finding, false);
+        let situation = situation.filter(|situation| situation.is_dated_closely(&finding.facts));
+        moments.extend(situation.map(|situation| (finding.name(), situation.span)));
     }
     moments
 }

@@ -1,12 +1,13 @@
 //! The sentence that says what the verdict of a run means.
 
-use growler_checker::verdict::{Anomaly, Validity};
+use growler_checker::finding::Finding;
+use growler_checker::verdict::Validity;
 
 use crate::analysis::meaning::{is_of_the_promise, is_sequential};
 use crate::baseline::Changes;
 use crate::files::contents::Contents;
 use crate::text::words::{grouped, join_and};
-use crate::verdict::{Results, Verdict};
+use crate::verdict::Verdict;
 
 /// What the verdict means here, in one sentence.
 pub(super) fn of(contents: &Contents<'_>) -> String {
@@ -49,16 +50,15 @@ fn passed(contents: &Contents<'_>, promised: &str) -> String {
 }
 
 /// Lists the names of these findings, each once and in their order.
-fn names(found: Vec<(&str, &Anomaly)>) -> String {
-    let by_name = grouped(found.into_iter().map(|(_, anomaly)| (anomaly.kind.as_str(), ())));
+fn names(found: Vec<&Finding>) -> String {
+    let by_name = grouped(found.into_iter().map(|finding| (finding.name(), ())));
     join_and(&Vec::from_iter(by_name.into_iter().map(|(name, _)| name)), "and")
 }
 
 fn violated(contents: &Contents<'_>, promised: &str) -> String {
     let allowed = |kind: &String| contents.results.iter().any(|results| results.allowed.contains(kind));
-    let all = contents.results.iter().flat_map(Results::all_worth_telling);
-    let found = all.filter(|(_, anomaly)| !allowed(&anomaly.kind));
-    let (broken, others): (Vec<_>, Vec<_>) = found.partition(|(check, _)| is_of_the_promise(check));
+    let found = contents.findings().iter().filter(|finding| !allowed(&finding.anomaly.kind));
+    let (broken, others): (Vec<_>, Vec<_>) = found.partition(|finding| is_of_the_promise(&finding.check));
     let mut checks = contents.results.iter().flat_map(|results| &results.checks);
     let is_undecided =
         checks.any(|(name, check)| is_of_the_promise(name) && check.valid == Validity::Unknown);
@@ -78,5 +78,5 @@ fn violated(contents: &Contents<'_>, promised: &str) -> String {
 
 /// Whether a test case of the check `api` failed the run, which can happen even if the finding that counts it is allowed.
 fn has_failing_case(contents: &Contents<'_>) -> bool {
-    contents.results.iter().flat_map(|results| &results.typed_reasons).any(|reason| reason.anomaly.is_some())
+    contents.results.iter().flat_map(|results| &results.reasons).any(|reason| reason.anomaly.is_some())
 }

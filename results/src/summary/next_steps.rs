@@ -58,7 +58,7 @@ fn bug_report(test: &TestFile, results: &Results, folder: &str) -> Option<Comman
 
 /// Suggests `growler check` if a check was undecided: a run limits the time of its checks, and that command does not.
 fn recheck(test: &TestFile, results: &Results, folder: &str) -> Option<Command> {
-    let has_undecided_check = results.checks.values().any(|check| !check.unknown.is_empty());
+    let has_undecided_check = results.checks.values().any(|check| check.why_undecided().next().is_some());
     let line = check_line(Some(test), folder).filter(|_| has_undecided_check)?;
     Some(Command { purpose: "check it without a time limit", line })
 }

@@ -2,10 +2,10 @@
 
 use growler_checker::anomaly::{WRONG_TOTAL, admits};
 use growler_checker::dynamodb::global_table::FINAL_READ;
-use growler_checker::finding::Facts;
 use growler_checker::finding::citations::cited_operations;
 use growler_checker::finding::facts::register::RegisterFacts;
 use growler_checker::finding::wording::who;
+use growler_checker::finding::{Facts, Finding};
 use growler_checker::history::payload::CustomCall;
 use growler_checker::history::{INDEX_READ, Operation, Outcome, POLL, REPLICA_READ, is_transaction};
 use growler_checker::verdict::Anomaly;
@@ -40,31 +40,31 @@ struct Roles {
 }
 
 impl Roles {
-    fn of(contents: &Contents<'_>, check: &str, anomaly: &Anomaly) -> Self {
-        let details = contents.details(check, anomaly, false);
+    fn of(contents: &Contents<'_>, finding: &Finding) -> Self {
+        let details = contents.details(finding, false);
         let mut wrong = Vec::from_iter(details.wrong);
         // A second wrong response is what distinguishes a lost write from a stale read.
-        if let Facts::Register(RegisterFacts::RolledBack { again, .. }) = contents.facts(check, anomaly) {
+        if let Facts::Register(RegisterFacts::RolledBack { again, .. }) = &finding.facts {
             wrong.extend(again.index());
         }
-        let missed = missed_write(contents, contents.facts(check, anomaly)).map(|write| write.index);
-        let cited = contents.with_facts(check, anomaly).map(cited_operations).unwrap_or_default();
+        let missed = missed_write(contents, &finding.facts).map(|write| write.index);
+        let cited = cited_operations(finding);
         Self { wrong, contradicted: details.contradicts, missed, cited }
     }
 }
 
-/// A row for each of at most `ROWS_MAX` operations of a finding, and one that counts the rest of its proof. `check` names
-/// the check that found `anomaly`. `None` if the history has no operation of the proof.
-pub(super) fn excerpt(contents: &Contents<'_>, check: &str, anomaly: &Anomaly) -> Option<Excerpt> {
+/// A row for each of at most `ROWS_MAX` operations of a finding, and one that counts the rest of its proof. `None`
+/// if the history has no operation of the proof.
+pub(super) fn excerpt(contents: &Contents<'_>, finding: &Finding) -> Option<Excerpt> {
+    let anomaly = &finding.anomaly;
     if contents.proof(anomaly).is_empty() {
         return None;
     }
-    let roles = Roles::of(contents, check, anomaly);
+    let roles = Roles::of(contents, finding);
     let shown = selected(contents, anomaly, &roles);
 
     // Results of early releases have no facts.
-    let is_of_bank =
-        matches!(contents.facts(check, anomaly), Facts::Bank(_)) || admits(WRONG_TOTAL, &anomaly.kind);
+    let is_of_bank = matches!(finding.facts, Facts::Bank(_)) || admits(WRONG_TOTAL, &anomaly.kind);
     let mut rows = Vec::new();
     for op in &shown {
         let call = snapshot(op).filter(|_| is_of_bank).unwrap_or_else(|| call(op, anomaly));

@@ -45,7 +45,7 @@ impl Summary {
 
     fn of_recording(recording: &Recording, file: &Path, run: Option<&RunFolder>, results: &Results) -> Self {
         // Loading the cited operations takes a pass over a long history, so skip it if the findings cite none.
-        let has_operations = results.all_worth_telling().iter().any(|(_, anomaly)| !anomaly.ops.is_empty());
+        let has_operations = results.findings.iter().any(|finding| !finding.anomaly.ops.is_empty());
         let path = run.map_or(file, RunFolder::path);
         if has_operations
             && let Ok(summary) = with_shown(recording, file, Some(results), |history, abridged, _| {
@@ -113,7 +113,7 @@ impl Summary {
     /// Sets the verdict's reasons to those that no diagnostic shows. If the verdict is a violation, the reasons for an
     /// undecided check become detailed notes instead.
     fn add_reasons(&mut self, results: &Results) {
-        let undecided = results.typed_reasons.iter().filter(|reason| reason.verdict == Verdict::Unknown);
+        let undecided = results.reasons.iter().filter(|reason| reason.verdict == Verdict::Unknown);
         let is_minor = |text: &String| {
             results.verdict == Verdict::Violation && undecided.clone().any(|reason| reason.text == *text)
         };
@@ -128,11 +128,11 @@ impl Summary {
     fn unexplained_reasons(&self, results: &Results) -> Vec<String> {
         let is_shown = |name: &String| self.failing().any(|finding| finding.kind == *name);
         let of_cases = results
-            .typed_reasons
+            .reasons
             .iter()
             .filter(|reason| reason.anomaly.as_ref().is_some_and(|name| !is_shown(name)));
-        let of_cases = of_cases.map(|reason| reason.text.as_str());
-        of_cases.chain(results.other_reasons()).map(str::to_owned).collect()
+        let others = results.reasons.iter().filter(|reason| reason.anomaly.is_none());
+        of_cases.chain(others).map(|reason| reason.text.clone()).collect()
     }
 
     fn add_facts(&mut self, facts: impl IntoIterator<Item = Fact>, are_essential: bool) {
@@ -143,7 +143,7 @@ impl Summary {
     fn add_notes(&mut self, results: &Results) {
         let minor = minor_notes(results);
 
-        self.notes = results.notes.iter().filter(|note| !minor.contains(note)).cloned().collect();
+        self.notes = results.note_texts().into_iter().filter(|note| !minor.contains(note)).collect();
         self.add_detailed_notes(minor);
     }
 }
@@ -151,7 +151,7 @@ impl Summary {
 /// The text of the notes in `results` that are only details and do not limit the verdict.
 #[must_use]
 pub fn minor_notes(results: &Results) -> Vec<String> {
-    let minor = results.typed_notes.iter().filter(|note| is_minor(note, results));
+    let minor = results.notes.iter().filter(|note| is_minor(note, results));
     minor.map(ToString::to_string).collect()
 }
 
@@ -169,7 +169,9 @@ fn is_minor(note: &Note, results: &Results) -> bool {
         NoteKind::BlindSpot | NoteKind::NotTested | NoteKind::MissingRaces | NoteKind::NotReached => {
             !depends_on_coverage(results)
         }
-        NoteKind::Remark => tracked.is_some_and(|check| check.warnings().any(|warning| warning == note.text)),
+        NoteKind::Remark => {
+            tracked.is_some_and(|check| check.notes.iter().any(|warning| warning.to_string() == note.text))
+        }
         _ => false,
     }
 }
@@ -180,7 +182,7 @@ fn depends_on_coverage(results: &Results) -> bool {
     match results.verdict {
         Verdict::Environment => false,
         // A run also fails if it does not find an anomaly that it expects.
-        Verdict::Violation => results.numbered().all(|(_, anomaly)| results.standing(anomaly).is_accepted()),
+        Verdict::Violation => results.numbered().all(|finding| results.standing(finding).is_accepted()),
         _ => true,
     }
 }

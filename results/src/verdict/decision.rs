@@ -67,10 +67,8 @@ impl Results {
             rerun: None,
             also: Verdict::ALL.into_iter().filter(applies).collect(),
             valid: reports.values().map(|report| report.valid).max().unwrap_or(Validity::Valid),
-            reasons: reasons.iter().map(|reason| reason.text.clone()).collect(),
-            notes: notes.iter().map(Note::to_string).collect(),
-            typed_reasons: reasons,
-            typed_notes: notes,
+            reasons,
+            notes,
             limitation: None,
             model: input.evaluation.model.clone(),
             promise: input.evaluation.promise.clone(),
@@ -78,7 +76,7 @@ impl Results {
             run: None,
             seed: None,
             allowed: names(&permitted).difference(&names(&forbidden)).cloned().collect(),
-            checks: reports.iter().map(|(name, report)| (name.clone(), report.view())).collect_tree(),
+            checks: reports.clone(),
             findings: found.into_iter().cloned().collect(),
             stats: input.stats,
             failures: input.failures.clone(),
@@ -105,11 +103,8 @@ impl Results {
                 self.also.push(outranked);
             }
         }
-        if !self.reasons.contains(&why) {
-            if self.typed_reasons.len() == self.reasons.len() {
-                self.typed_reasons.push(Reason::new(verdict, &why));
-            }
-            self.reasons.push(why);
+        if self.reasons.iter().all(|reason| reason.text != why) {
+            self.reasons.push(Reason::new(verdict, why));
         }
     }
 }

@@ -83,7 +83,7 @@ fn is_repeat(finding: &Finding, other: &Finding) -> bool {
 
 /// Sorts findings into display order: the forbidden before the allowed, one of each name before the second of any, and then by
 /// `severity`. Within a name, the shortest counterexample comes first.
-pub(super) fn ranked<'a, T>(
+pub(crate) fn ranked<'a, T>(
     found: impl Iterator<Item = T>,
     anomaly: impl Fn(&T) -> &'a Anomaly,
     is_allowed: impl Fn(&T) -> bool,

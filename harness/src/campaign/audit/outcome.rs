@@ -18,7 +18,6 @@ use growler_results::verdict::{Limitation, Verdict};
 use growler_results::{Results, RunFolder, TestFile};
 use growler_workloads::audit::{Attribution, Evidence, Guarantee, attribute};
 
-use crate::compat;
 use crate::spec::API;
 
 pub(super) struct Outcome {
@@ -69,7 +68,7 @@ impl Outcome {
 
         let results: &Results = self.results.insert(read_results(run)?);
         let is_violation = self.run.verdict == Some(Verdict::Violation);
-        let mut found: Vec<_> = results.checks.keys().flat_map(|check| results.findings_of(check)).collect();
+        let mut found: Vec<_> = results.findings_of_all_checks().cloned().collect();
         found.retain(|finding| {
             is_violation || finding.passes_baseline() || finding.name() == ATTRIBUTE_NOT_REMOVED
         });
@@ -93,7 +92,7 @@ impl Outcome {
 
     /// The run's note on the races that did not take place, if it has one.
     pub(super) fn missing_races(&self) -> Option<String> {
-        let mut notes = self.results.iter().flat_map(|results| &results.typed_notes);
+        let mut notes = self.results.iter().flat_map(|results| &results.notes);
         notes.find(|note| note.kind == NoteKind::MissingRaces).map(ToString::to_string)
     }
 
@@ -104,7 +103,7 @@ impl Outcome {
 
     /// The limitation that kept the run from starting its load, if any.
     pub(super) fn limitation(&self) -> Option<Limitation> {
-        limitation(self.results.as_ref()?)
+        self.results.as_ref().filter(|results| results.verdict == Verdict::Usage)?.limitation
     }
 
     /// The number of checked requests for each feature of the API. Empty unless the check `api` ran.
@@ -157,32 +156,4 @@ impl Outcome {
 fn read_results(run: &Path) -> anyhow::Result<Results> {
     let folder = RunFolder::open(run)?;
     folder.read_json(&folder.results_json())?.context("it has no results.json")
-}
-
-fn limitation(results: &Results) -> Option<Limitation> {
-    results.limitation.or_else(|| compat::limitation(results)).filter(|_| results.verdict == Verdict::Usage)
-}
-
-/// What the progress lines call a run that a limitation kept from starting its load.
-pub(super) fn label(results: &Results) -> Option<&'static str> {
-    limitation(results).map(|limitation| match limitation {
-        Limitation::NotOffered => Answer::NotOffered.words(),
-        _ => Answer::NotShown.words(),
-    })
-}
-
-pub(super) fn findings(outcomes: &[Outcome]) -> Vec<Finding<'_>> {
-    let all = outcomes.iter().flat_map(|outcome| outcome.evidence.iter().map(move |one| (outcome, one)));
-    let evidence: Vec<_> = all.clone().map(|(_, (_, evidence))| evidence.clone()).collect();
-    all.zip(attribute(&evidence))
-        .map(|((outcome, (finding, evidence)), attribution)| Finding {
-            workload: outcome.guarantee.workload,
-            name: finding.name(),
-            general_names: &finding.general_names,
-            explanation: &finding.anomaly.explanation,
-            features: evidence.request_features(),
-            attribution,
-            status: finding.baseline,
-        })
-        .collect()
 }

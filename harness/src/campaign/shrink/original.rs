@@ -25,7 +25,6 @@ use serde_json::Value;
 
 use super::candidate::{Candidate, select};
 use super::rate::FailureRate;
-use crate::compat;
 use crate::error::{Blame, CommandError};
 use crate::spec::{Arguments, TestSpec, WRONG_UNIT_NS, What};
 use crate::terminal::{say, warn};
@@ -101,13 +100,13 @@ pub(crate) struct Original {
 }
 
 fn anomalies(results: &Results) -> impl Iterator<Item = &Anomaly> {
-    results.checks.values().flat_map(|check| &check.anomalies)
+    results.findings_of_all_checks().map(|finding| &finding.anomaly)
 }
 
 /// Whether a run found this anomaly, or a special case of it, beyond what its baseline covers.
 pub(crate) fn shows(results: &Results, anomaly: &str) -> bool {
-    let found = results.checks.keys().flat_map(|check| results.findings_of(check));
-    found
+    results
+        .findings_of_all_checks()
         .filter(|finding| !finding.passes_baseline())
         .any(|finding| finding.names().any(|name| admits(anomaly, name)))
 }
@@ -283,16 +282,15 @@ fn open(path: &Path) -> anyhow::Result<RunFolder> {
 }
 
 fn check_secrets(arguments: &Arguments, test: &TestFile) -> anyhow::Result<()> {
-    let listed = test.options.get("redacted").and_then(Value::as_array).into_iter().flatten();
-    let mut vars = listed.clone().filter_map(|name| name.as_str()?.strip_prefix("var."));
+    let listed = test.redacted_options();
+    let mut vars = listed.iter().filter_map(|name| name.strip_prefix("var."));
     if let Some(name) = vars.find(|name| arguments.has_var(name)) {
         bail!(
             "the run's --var {name} held a secret, which was not stored; give it again after the other \
              options: -- --var {name}=VALUE"
         );
     }
-    let marked = compat::redacted_option(arguments);
-    match listed.filter_map(Value::as_str).chain(marked).find(|name| arguments.has(name)) {
+    match listed.iter().find(|name| arguments.has(name)) {
         Some(name) => bail!(
             "the run's --{name} held a secret, which was not stored; give it again after the other options: \
              -- --{name} VALUE"
@@ -308,7 +306,8 @@ fn locate_files(arguments: &mut Arguments, test: &TestFile, run: &Path) {
     let run = here.join(run);
     for name in arguments.paths() {
         let Some(file) = arguments.get(name) else { continue };
-        let directories = then.into_iter().chain([&*here]).chain(compat::working_directories(&run));
+        // The directory may be unrecorded or gone, but runs are usually stored below it.
+        let directories = then.into_iter().chain([&*here]).chain(run.ancestors());
         if let Some(found) = directories.map(|directory| directory.join(file)).find(|path| path.is_file()) {
             arguments.set(name, &found.display());
         }

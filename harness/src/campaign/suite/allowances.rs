@@ -44,9 +44,6 @@ fn complete_results(run: &Run, folder: &SuiteFolder) -> Option<Results> {
 }
 
 fn has(results: &Results, allowed: &str) -> bool {
-    let anomalies = results.checks.values().flat_map(|check| &check.anomalies);
-    let mut names = anomalies
-        .map(|anomaly| anomaly.kind.as_str())
-        .chain(results.findings.iter().flat_map(Finding::names));
+    let mut names = results.findings.iter().flat_map(Finding::names);
     names.any(|name| admits(allowed, name))
 }

@@ -30,7 +30,7 @@ pub(crate) struct Outcome {
 
 impl Outcome {
     pub(super) fn of(results: Results, document: Value) -> Self {
-        let (verdict, also, reasons) = (results.verdict, results.also.clone(), results.reasons.clone());
+        let (verdict, also, reasons) = (results.verdict, results.also.clone(), results.reason_texts());
         Self { verdict, also, reasons, results: Some(results), document }
     }
 

@@ -117,11 +117,9 @@ pub(crate) fn add_results(suite: &mut SuiteFile, row: usize, seed: u64, results:
     suite.baselines.record(name, seed, results);
     let Some(results) = results else { return };
 
-    let not_tested = results
-        .typed_notes
-        .iter()
-        .filter(|note| matches!(note.kind, NoteKind::NotTested | NoteKind::MissingRaces));
-    add_once(&mut suite.notes, name, results.notes.clone());
+    let not_tested =
+        results.notes.iter().filter(|note| matches!(note.kind, NoteKind::NotTested | NoteKind::MissingRaces));
+    add_once(&mut suite.notes, name, results.note_texts());
     add_once(&mut suite.minor_notes, name, minor_notes(results));
     add_once(&mut suite.not_tested, name, not_tested.map(ToString::to_string));
 }
@@ -169,9 +167,8 @@ mod tests {
     #[test]
     fn a_merged_suite_knows_which_notes_name_an_untested_feature() {
         let mut results = Results::decide(&VerdictInput::default(), &|_, _| false);
-        results.typed_notes =
+        results.notes =
             vec![Note::new(NoteKind::NotTested, "streams"), Note::new(NoteKind::PartialSweep, "most cases")];
-        results.notes = results.typed_notes.iter().map(Note::to_string).collect();
         let row = json!({"name": "api", "test": "api", "options": {}, "judge": true, "runs": []});
         let mut merged: SuiteFile = serde_json::from_value(json!({"rows": [row]})).unwrap();
         let mut shard = merged.clone();
@@ -179,7 +176,7 @@ mod tests {
         add_results(&mut shard, 0, 1, Some(&results));
         copy_notes(&mut merged, 0, &shard);
 
-        assert_eq!(merged.notes["api"], results.notes);
+        assert_eq!(merged.notes["api"], results.note_texts());
         assert_eq!(merged.not_tested["api"], ["not tested: streams"]);
         assert!(merged.minor_notes.is_empty(), "a partial sweep limits a verdict without a baseline");
     }

@@ -287,7 +287,7 @@ impl Runner {
             };
             for verdict in [results.verdict].iter().chain(&results.also) {
                 if matches!(verdict, Verdict::Internal | Verdict::Environment) {
-                    let why = results.reasons.last().map_or("it failed", String::as_str);
+                    let why = results.reasons.last().map_or("it failed", |reason| &reason.text);
                     record_failure(run, *verdict, promise, why);
                 }
             }
@@ -298,11 +298,11 @@ impl Runner {
             let mut measured = Measured {
                 valid: if is_inconclusive { results.valid.max(Validity::Unknown) } else { results.valid },
                 anomalies: Default::default(),
-                reasons: results.reasons,
+                reasons: results.reason_texts(),
                 file: self.folder.relative(&file),
             };
-            for anomaly in results.checks.values().flat_map(|check| &check.anomalies) {
-                *measured.anomalies.entry(anomaly.kind.clone()).or_default() += 1;
+            for finding in results.findings_of_all_checks() {
+                *measured.anomalies.entry(finding.name().to_owned()).or_default() += 1;
             }
             run.measured.insert(promise.clone(), measured);
             document[promise] = outcome.document;

@@ -6,6 +6,7 @@
 use std::path::{Component, Path, PathBuf};
 
 use growler_checker::verdict::Validity;
+use growler_results::files::stored::suite::last_logged_attempt;
 use growler_results::run::read_json;
 use growler_results::suite::{Row, SuiteFolder};
 use growler_results::verdict::Verdict;
@@ -16,7 +17,6 @@ use serde_json::Value;
 use super::child::{self, Ended};
 use super::outcome::Outcome;
 use super::record;
-use crate::compat;
 use crate::interrupt::Interrupt;
 use crate::status_file::{self, Record};
 
@@ -27,7 +27,7 @@ pub(super) fn last_attempt(folder: &SuiteFolder, stem: &str) -> Option<String> {
         Record::Run(directory) => Some(format!("runs/{}", directory.display())),
         Record::Warning(_) => None,
     });
-    let last = reported.last().or_else(|| compat::last_attempt(folder, stem));
+    let last = reported.last().or_else(|| last_logged_attempt(&folder.file(&format!("logs/{stem}.log"))?));
     let is_plain = |path: &str| Path::new(path).components().all(|part| matches!(part, Component::Normal(_)));
     last.filter(|relative| is_plain(relative) && folder.directory(relative).is_some())
 }

@@ -113,7 +113,8 @@ impl Verdicts {
             Ok(results) => {
                 self.print(number, &folder, &results);
                 if number == 1 && !had_load && results.verdict != Verdict::Interrupted {
-                    self.reporter.stopped(format!("the first set-up failed: {}", results.reasons.join("; ")));
+                    self.reporter
+                        .stopped(format!("the first set-up failed: {}", results.reason_texts().join("; ")));
                 } else {
                     self.alarm(number, &folder, &results, had_outage && !lacks_files);
                 }
@@ -160,7 +161,11 @@ impl Verdicts {
         }
 
         // The first reason of a violation would repeat its first finding.
-        let reason = if findings.is_empty() { results.reasons.first().cloned() } else { None };
+        let reason = if findings.is_empty() {
+            results.reasons.first().map(|reason| reason.text.clone())
+        } else {
+            None
+        };
         let reason = reason.or_else(|| results.failed_requests.as_ref().map(ToString::to_string));
         let reason = reason.map(|reason| format!("  {reason}")).unwrap_or_default();
         print(&format!("window {number}: {verdict}  {counts}  {}{reason}", folder.display()));
@@ -169,7 +174,7 @@ impl Verdicts {
 
     /// Fires or resolves the alarms that a verdict decides. `is_explained`: by an outage, which has its own.
     fn alarm(&mut self, number: u64, folder: &Path, results: &Results, is_explained: bool) {
-        let (alarms, why) = (&self.reporter.alarms, results.reasons.join("; "));
+        let (alarms, why) = (&self.reporter.alarms, results.reason_texts().join("; "));
         let verdict = without_objectives(results);
         self.vacuous = if verdict == Verdict::Vacuous { self.vacuous + 1 } else { 0 };
         match verdict {
@@ -185,7 +190,7 @@ impl Verdicts {
             Verdict::Violation => {
                 self.passes = 0;
                 let run = Some(folder.to_owned());
-                let mut anomalies = results.all_worth_telling().into_iter().map(|(_, anomaly)| anomaly);
+                let mut anomalies = results.findings.iter().map(|finding| &finding.anomaly);
                 let alarm = match anomalies
                     .find(|one| !results.allowed.contains(&one.kind) && one.kind != SLO_MISSED)
                 {
@@ -210,7 +215,7 @@ impl Verdicts {
 
 /// The verdict that a window would have without its missed objectives, which have their own alarms.
 fn without_objectives(results: &Results) -> Verdict {
-    let violations = || results.typed_reasons.iter().filter(|reason| reason.verdict == Verdict::Violation);
+    let violations = || results.reasons.iter().filter(|reason| reason.verdict == Verdict::Violation);
     let are_objectives = violations().next().is_some()
         && violations().all(|reason| reason.anomaly.as_deref() == Some(SLO_MISSED));
     if results.verdict == Verdict::Violation && are_objectives {

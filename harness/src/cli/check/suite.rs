@@ -92,7 +92,7 @@ fn check_row(suite: &mut SuiteFile, row: usize, folder: &SuiteFolder, given: &Pa
                 }
                 add_results(suite, row, run.seed, Some(&results));
                 recorded_notes.extend(recorded.iter().flat_map(|recorded| recorded.notes.clone()));
-                current_notes.extend(results.notes.clone());
+                current_notes.extend(results.note_texts());
                 revision(&run, *results, recorded.as_deref())
             }
         };
@@ -153,7 +153,7 @@ fn revision(run: &Run, results: Results, recorded: Option<&Results>) -> Option<R
     let has_new_failure =
         also.iter().any(|verdict| matches!(verdict, Verdict::Internal | Verdict::Environment));
     let stands = has_same_findings && !has_new_failure && run.verdict == Some(results.verdict);
-    (!stands).then_some(Revision { verdict: results.verdict, also, reasons: results.reasons })
+    (!stands).then_some(Revision { verdict: results.verdict, also, reasons: results.reason_texts() })
 }
 
 /// The revision of a run that could not be checked: it gets `verdict`, unless it was a violation that failed the suite, which
@@ -173,7 +173,7 @@ fn other_model(recorded: &Results, results: &Results) -> Option<String> {
 }
 
 fn names(results: &Results) -> BTreeSet<&str> {
-    results.checks.values().flat_map(|check| &check.anomalies).map(|anomaly| anomaly.kind.as_str()).collect()
+    results.findings.iter().map(|finding| finding.name()).collect()
 }
 
 /// This process's arguments for checking one run: with `run` in place of the suite's path `given`, and with `--json`.

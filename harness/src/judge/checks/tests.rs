@@ -99,7 +99,7 @@ fn a_member_too_many_proves_no_less() {
         anomalies[0].ops = vec![0, 2, 4, 6, 8];
     });
     assert_eq!(results.verdict, Verdict::Violation);
-    assert!(results.reasons[1].contains("not needed"), "{:?}", results.reasons);
+    assert!(results.reasons[1].text.contains("not needed"), "{:?}", results.reasons);
 }
 
 #[test]
@@ -131,7 +131,7 @@ fn many_wrong_certificates_are_counted() {
     });
     assert_eq!(results.verdict, Verdict::Internal);
     assert_eq!(results.reasons.len(), 4);
-    assert!(results.reasons[3].contains("6 more"), "{:?}", results.reasons);
+    assert!(results.reasons[3].text.contains("6 more"), "{:?}", results.reasons);
 }
 
 #[test]

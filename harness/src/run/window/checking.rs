@@ -96,7 +96,7 @@ impl Unchecked {
         let Output { status, stdout, .. } = child.wait_with_output().await?;
         let results = serde_json::from_slice::<Results>(&stdout).ok();
         let results = results.with_context(|| format!("the check ended without a verdict ({status})"))?;
-        if results.checks.values().all(|check| check.anomalies.is_empty()) {
+        if results.findings.is_empty() {
             return Ok(results);
         }
         Ok(tokio::task::spawn_blocking(move || {

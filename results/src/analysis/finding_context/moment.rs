@@ -2,27 +2,22 @@
 //!
 //! A counterexample may also cite operations that were right, such as the old write whose value came back. Those are ignored.
 
-use growler_checker::finding::Facts;
 use growler_checker::finding::details::{Details, Expected};
 use growler_checker::finding::facts::bank::BankFacts;
 use growler_checker::finding::facts::eventual::EventualFacts;
 use growler_checker::finding::facts::isolation::IsolationFacts;
 use growler_checker::finding::facts::object::ObjectFacts;
 use growler_checker::finding::facts::register::RegisterFacts;
+use growler_checker::finding::{Facts, Finding};
 use growler_checker::history::Operation;
-use growler_checker::verdict::Anomaly;
 
 use crate::analysis::element_reads::ElementReads;
 use crate::files::contents::Contents;
 
 /// The start and end of the moment, in nanoseconds. `None` if no single response is wrong, in which case the caller uses the
 /// period of the whole counterexample.
-pub(super) fn of(
-    contents: &Contents<'_>,
-    anomaly: &Anomaly,
-    facts: &Facts,
-    details: &Details,
-) -> Option<(u64, u64)> {
+pub(super) fn of(contents: &Contents<'_>, finding: &Finding, details: &Details) -> Option<(u64, u64)> {
+    let Finding { anomaly, facts, .. } = finding;
     if let Some((write, read)) = missed_write(contents, facts).zip(first_wrong(contents, facts, details)) {
         return Some(span(write, read));
     }

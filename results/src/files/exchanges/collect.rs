@@ -51,9 +51,12 @@ pub fn collect(
     let set_up = collector.log.set_up.iter().map(|raw| collector.exchange(raw, Role::SetUp, None)).collect();
     let mut file = ExchangesFile { set_up, findings: Vec::new() };
     let mut bytes = json_length(&file);
-    for (at, (check, anomaly)) in results.numbered().take(FINDINGS_MAX).enumerate() {
-        let finding =
-            FindingExchanges { number: at + 1, check: check.to_owned(), ..collector.finding(anomaly) };
+    for (at, found) in results.numbered().take(FINDINGS_MAX).enumerate() {
+        let finding = FindingExchanges {
+            number: at + 1,
+            check: found.check.clone(),
+            ..collector.finding(&found.anomaly)
+        };
         bytes += json_length(&finding);
         if bytes > FILE_BYTES_MAX {
             break;

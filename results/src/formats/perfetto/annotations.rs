@@ -77,14 +77,15 @@ impl Annotations {
 
     fn add_findings(&mut self, contents: &Contents<'_>) {
         let end_ns = contents.end_ns();
-        for ((check, anomaly), number) in contents.results.iter().flat_map(Results::numbered).zip(1_usize..) {
+        for (finding, number) in contents.results.iter().flat_map(Results::numbered).zip(1_usize..) {
+            let anomaly = &finding.anomaly;
             let ops = contents.proof(anomaly);
             // A finding without operations is about the whole run.
             let from = ops.iter().map(|op| op.start_ns()).min().unwrap_or(0);
             let to = ops.iter().map(|op| op.end_ns().unwrap_or(op.start_ns())).max().unwrap_or(end_ns);
             let args = json!({
                 "finding": number,
-                "check": check,
+                "check": finding.check,
                 "key": anomaly.key.as_ref().map(ToString::to_string),
                 "explanation": anomaly.explanation,
                 "ops": json!(anomaly.ops).to_string(),

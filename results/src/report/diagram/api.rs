@@ -5,7 +5,7 @@ use crate::files::exchanges::body::layout;
 use crate::narrative::api::ApiStory;
 
 pub(super) fn draw(subject: Subject<'_>) -> Option<Diagram> {
-    let mut story = ApiStory::of(subject.facts)?;
+    let mut story = ApiStory::of(&subject.finding.facts)?;
     for request in &mut story.requests {
         request.body = request.body.as_deref().map(layout);
     }

@@ -41,7 +41,8 @@ struct View {
 }
 
 pub(super) fn draw(subject: Subject<'_>, facts: Option<&IsolationFacts>) -> Option<Diagram> {
-    let Subject { anomaly, contents, .. } = subject;
+    let Subject { finding, contents, .. } = subject;
+    let anomaly = &finding.anomaly;
     let view = match anomaly.dependencies.len() {
         0 => without_cycle(anomaly, facts?, contents),
         1 => None,

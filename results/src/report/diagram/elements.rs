@@ -52,7 +52,8 @@ enum Row {
 }
 
 pub(super) fn draw(subject: Subject<'_>, compared: &Elements) -> Option<Diagram> {
-    let Subject { anomaly, contents, .. } = subject;
+    let Subject { finding, contents, .. } = subject;
+    let anomaly = &finding.anomaly;
     let read = contents.operation(compared.read)?;
     let element = &compared.subject;
     let mismatch = element.mismatch?;

@@ -47,11 +47,12 @@ struct IndexFinding<'h> {
 type Violation<'h> = (String, String, Option<&'h Operation<'h>>);
 
 pub(super) fn draw(subject: Subject<'_>, facts: &IndexFacts) -> Option<Diagram> {
-    let (key, operations) = (subject.anomaly.key.as_ref()?.to_string(), subject.contents.operations);
+    let (key, operations) = (subject.finding.anomaly.key.as_ref()?.to_string(), subject.contents.operations);
     let read = find(subject, facts.read).filter(|read| read.outcome() == Outcome::Ok)?;
     let cited =
         facts.rule.states().iter().map(|state| find(subject, state.operation)).collect::<Option<_>>()?;
-    let on_item: Vec<_> = operations.iter().filter(|op| op.key() == subject.anomaly.key.as_ref()).collect();
+    let on_item: Vec<_> =
+        operations.iter().filter(|op| op.key() == subject.finding.anomaly.key.as_ref()).collect();
     let writes = on_item.iter().copied().filter(|op| is_write(op) && op.outcome() != Outcome::Fail).collect();
     let case = IndexFinding { entries: entries(read, &key), key, read, cited, writes };
     let (predicate, expected, decisive) = case.violation(&facts.rule)?;

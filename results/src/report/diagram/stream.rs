@@ -106,7 +106,7 @@ pub(super) fn draw(subject: Subject<'_>, facts: &StreamFacts) -> Option<Diagram>
 
 impl<'h> Log<'h> {
     fn new(subject: Subject<'h>) -> Option<Self> {
-        let (key, operations) = (subject.anomaly.key.as_ref()?, subject.contents.operations);
+        let (key, operations) = (subject.finding.anomaly.key.as_ref()?, subject.contents.operations);
         let change = |op: &Operation<'_>| Change::of(op.argument()).filter(|_| is_write(op));
         let of_item =
             |record: &&Value| Key::deserialize(&record["key"]).unwrap_or_else(|_| "(none)".into()) == *key;

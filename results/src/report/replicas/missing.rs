@@ -123,6 +123,7 @@ fn plain(version: &Version) -> String {
 #[cfg(test)]
 pub(super) mod tests {
     use growler_checker::evaluation::details::{Setting, details_of};
+    use growler_checker::finding::{Facts, Finding};
     use growler_checker::history::{Event, HistoryBuilder, REPLICA_READ};
     use serde_json::{Value, json};
 
@@ -146,7 +147,9 @@ pub(super) mod tests {
         let operations = &pair(events).unwrap();
         let anomaly = Anomaly { key: events[0].key.clone(), ..Anomaly::claim("diverged", named) };
         let setting = Setting { operations, model: "register", promise: "eventual", initial: None };
-        let compared = details_of("convergence", &anomaly, None, setting, true).replicas.unwrap();
+        let mut finding = Finding::of(anomaly.clone(), Facts::Unstated);
+        "convergence".clone_into(&mut finding.check);
+        let compared = details_of(&finding, setting, true).replicas.unwrap();
         missing(&anomaly, &compared, operations, None, 1)
     }
 

@@ -170,7 +170,7 @@ fn a_manager_may_restart_a_process_but_not_lose_it() {
         assert_eq!(story.outcome(), outcome, "{:?}", story.others);
 
         let results = story.results();
-        assert!([results.reasons, results.notes].concat().concat().contains(words), "{words}");
+        assert!([results.reason_texts(), results.note_texts()].concat().concat().contains(words), "{words}");
     }
 }
 
@@ -191,7 +191,7 @@ fn every_outage_quotes_its_most_frequent_error() {
     for (story, _) in table() {
         for story in [story.clone(), story.clone().with(busy(0, 110)), story.with(failed_heal("n1", 0))] {
             let results = story.results();
-            let said = [results.reasons, results.notes].concat().join("\n");
+            let said = [results.reason_texts(), results.note_texts()].concat().join("\n");
             assert!(said.contains(&story.failures[0].1.error().quotation()), "{said}");
         }
     }
@@ -235,13 +235,13 @@ fn a_failed_service_of_a_stack_excuses_only_later_outages() {
         |second| NodeEvent::ServiceFailure { at: at(second), reason: "the proxy exited".to_owned() };
     let hung = Story::new(Stack).fault(40, Reach::Cluster).fails("n1", Hangs);
 
-    assert_eq!(hung.clone().with(failure(45)).results().reasons, ["the proxy exited"]);
+    assert_eq!(hung.clone().with(failure(45)).results().reason_texts(), ["the proxy exited"]);
     assert_eq!(hung.clone().with(failure(45)).outcome(), OUTSIDE);
     assert_eq!(hung.with(failure(70)).outcome(), LATE);
 
     let unharmed = Story::new(Stack).with(failure(45));
     assert_eq!(unharmed.outcome(), "pass");
-    assert!(unharmed.results().notes.concat().contains("the proxy exited"));
+    assert!(unharmed.results().note_texts().concat().contains("the proxy exited"));
 }
 
 #[test]
@@ -250,7 +250,7 @@ fn the_cause_of_lost_agents_precedes_their_undecided_exits() {
     let story = unseen.with(NodeEvent::AgentsLost { reason: "the helper stopped".to_owned() });
 
     assert_eq!(story.outcome(), OUTSIDE);
-    assert_eq!(story.results().reasons[0], "the helper stopped");
+    assert_eq!(story.results().reason_texts()[0], "the helper stopped");
 }
 
 #[test]
@@ -282,7 +282,7 @@ fn only_its_own_shortage_or_disk_fault_excuses_a_crash() {
             let story = Story::new(Local).with(failure.clone()).with(event.clone());
             assert_eq!(story.outcome(), outcome, "{failure:?} {event:?}");
             assert!(
-                outcome == CRASH || story.results().notes.concat().contains("n1 "),
+                outcome == CRASH || story.results().note_texts().concat().contains("n1 "),
                 "{event:?} left no note"
             );
         }
@@ -332,7 +332,7 @@ fn a_busy_machine_does_not_excuse_the_outage_of_a_crashed_node() {
     for story in [idle.clone(), idle.with(busy(0, 110))] {
         let results = story.results();
         assert_eq!(results.checks["recovery"].valid, growler_checker::verdict::Validity::Invalid);
-        assert!(!results.reasons.concat().contains("busy"), "{:?}", results.reasons);
+        assert!(!results.reason_texts().concat().contains("busy"), "{:?}", results.reason_texts());
     }
 }
 
@@ -376,7 +376,7 @@ fn only_a_remote_exit_that_nothing_else_explains_is_a_crash() {
         let story = Story { others, ..Story::new(Agent) }.with(exit("n1", kind, 0, returned));
         assert_eq!(story.outcome(), outcome, "{:?}", story.others);
 
-        let unchecked = story.results().checks["crashes"].unchecked().map(str::to_owned);
+        let unchecked = story.results().checks["crashes"].unchecked.clone();
         assert_eq!(unchecked.as_deref(), (outcome == OUTSIDE).then_some("a node may have crashed unseen"));
     }
 }
@@ -404,7 +404,7 @@ fn an_outside_outage_is_named_after_what_most_requests_met() {
         (Throttles, "the endpoint throttles growler"),
         (Exits, "the endpoint became unreachable: cannot connect to n1"),
     ] {
-        let reasons = Story::new(External).fails("n1", failure).results().reasons;
+        let reasons = Story::new(External).fails("n1", failure).results().reason_texts();
         assert!(reasons[0].starts_with(words), "{reasons:?}");
     }
 }

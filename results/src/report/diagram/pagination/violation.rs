@@ -64,7 +64,7 @@ pub(super) fn of_call<'a>(subject: Subject<'a>, facts: &CallFacts) -> Option<Loc
 }
 
 pub(super) fn of_diagnosis(subject: Subject<'_>) -> Option<Located<'_>> {
-    match &subject.contents.with_facts(subject.check, subject.anomaly)?.diagnosis {
+    match &subject.finding.diagnosis {
         Facts::Diagnosis(DiagnosisFacts::SkippedItem { read, key }) => {
             marked(subject, *read, &|case| case.skipped(key.as_str()?))
         }
@@ -169,7 +169,8 @@ impl PageFinding<'_> {
             return None;
         }
         let (call, name) = (api(read), text(key));
-        let proof = self.subject.anomaly.ops.iter().filter_map(|index| find(self.subject, Op::Index(*index)));
+        let proof =
+            self.subject.finding.anomaly.ops.iter().filter_map(|index| find(self.subject, Op::Index(*index)));
         let witnesses = proof.filter_map(|op| Some((op, sighting(op, key)?))).take(EVIDENCE_MAX);
         let (mut evidence, mut age) = (Vec::new(), String::new());
         for (op, (verb, value)) in witnesses {

@@ -89,7 +89,8 @@ pub(in crate::report::diagram) fn draw_balances(
     bounds: Option<&(String, Box<Bounds>)>,
     compared: Option<&details::Accounts>,
 ) -> Option<Diagram> {
-    let Subject { contents, details, facts, .. } = subject;
+    let Subject { finding, details, contents } = subject;
+    let facts = &finding.facts;
     let read = contents.operation(details.wrong?)?;
     let call = caller(read);
     let headline = match (facts, bounds) {
@@ -167,7 +168,7 @@ fn headline_of_totals(subject: Subject<'_>, totals: &Totals) -> Option<String> {
     let Totals { expected, first_wrong: (read, observed), .. } = *totals;
     let call = caller(subject.contents.operation(read)?);
 
-    Some(match (subject.facts, totals.last) {
+    Some(match (&subject.finding.facts, totals.last) {
         (Facts::Bank(BankFacts::TornTransfer { transfer, .. }), _) => {
             let [amount, from, to] = parts(subject.contents.operation(transfer.index()?)?);
             if observed < expected {

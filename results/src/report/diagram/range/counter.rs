@@ -44,7 +44,8 @@ pub(in crate::report::diagram) fn draw(
     bounds: Option<&Bounds>,
     collision: Option<[u64; 2]>,
 ) -> Option<Diagram> {
-    let Subject { anomaly, contents, .. } = subject;
+    let Subject { finding, contents, .. } = subject;
+    let anomaly = &finding.anomaly;
     let series = Series::of_counter(contents.operations, anomaly.key.as_ref())?;
     let observation = |index| Observation::of_counter(contents.operation(index)?);
     let pair = collision.and_then(|[one, other]| Some([observation(one)?, observation(other)?]));

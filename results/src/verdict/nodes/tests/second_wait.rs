@@ -42,8 +42,8 @@ fn a_second_wait_accuses_only_nodes_that_get_cpu_and_still_do_not_serve() {
 
         let story = waited_again(first, &probed, percent);
         assert_eq!(story.outcome(), outcome, "{case}");
-        assert_eq!(story.results().notes.concat().contains("second wait"), outcome == LATE, "{case}");
-        assert_eq!(story.results().reasons.concat().contains("was busy"), outcome != LATE, "{case}");
+        assert_eq!(story.results().note_texts().concat().contains("second wait"), outcome == LATE, "{case}");
+        assert_eq!(story.results().reason_texts().concat().contains("was busy"), outcome != LATE, "{case}");
     }
 }
 

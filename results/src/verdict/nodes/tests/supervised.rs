@@ -69,7 +69,7 @@ fn an_end_is_a_crash_unless_its_occasion_explains_it() {
                     assert_eq!(story.outcome(), outcome, "{controller:?}, {cause:?}, {occasion}");
 
                     let results = story.results();
-                    let said = [results.reasons, results.notes].concat().concat();
+                    let said = [results.reason_texts(), results.note_texts()].concat().concat();
                     assert!(said.contains("n1 "), "{cause:?}, {occasion}: {said}");
                 }
             }
@@ -94,10 +94,10 @@ fn crashes_count_as_checked_only_if_each_end_has_a_known_cause() {
 fn a_restart_with_an_unknown_status_passes_if_crashes_are_allowed() {
     let [end, _] = ends(&EndCause::Unknown);
     let mut input = Story::new(Local).with(end).input();
-    assert!(Results::decide(&input, &admits).reasons[0].contains("only Linux 6.15 or later can tell"));
+    assert!(Results::decide(&input, &admits).reason_texts()[0].contains("only Linux 6.15 or later can tell"));
 
     input.expectations.allow.push(CRASH.to_owned());
     let results = Results::decide(&input, &admits);
     assert_eq!(results.verdict, Verdict::Pass);
-    assert!(results.notes.concat().contains("n1 lost its process `db`"), "{:?}", results.notes);
+    assert!(results.note_texts().concat().contains("n1 lost its process `db`"), "{:?}", results.note_texts());
 }

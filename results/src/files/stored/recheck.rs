@@ -1,4 +1,4 @@
-//! Recovers what earlier releases did not store: the facts of findings, the kinds of notes, and how a run ended.
+//! Restores the facts of stored findings that have none, by checking the history again.
 //!
 //! A finding's *facts* are the structured data behind its explanation, and its *proof* is the operations that it cites.
 
@@ -9,16 +9,44 @@ use growler_checker::dynamodb::unmerged_findings;
 use growler_checker::evaluation::Plan;
 use growler_checker::evaluation::details::forget_expectation;
 use growler_checker::finding::facts::isolation::IsolationFacts;
-use growler_checker::finding::{Facts, Finding, Note, NoteKind};
+use growler_checker::finding::{Facts, Finding};
 use growler_checker::history::{Event, History};
-use growler_checker::verdict::{NOT_TESTED, Validity};
 
 use crate::files::test_file::TestFile;
-use crate::verdict::{Coverage, Results, RunEnd, Verdict};
+use crate::history::long::Excerpt;
+use crate::verdict::Results;
 
-/// Repeats the checks for which `results` has anomalies, and returns their findings, which have facts. Stored findings that none
+/// Gives each entry of `results.findings` that has no facts those of the matching finding in `events`, with its diagnosis and
+/// details. Its name, proof, explanation and position stay as stored, since the run's other files refer to them.
+///
+/// If `events` are an `excerpt`, only findings whose keys are complete in it get facts. Nothing is checked unless one needs them.
+pub(in crate::files) fn restore_facts(
+    results: &mut Results,
+    events: &[Event],
+    excerpt: Option<&Excerpt>,
+    test: Option<&TestFile>,
+) {
+    let needs_facts = |Finding { facts, anomaly, .. }: &Finding| {
+        facts.is_unstated()
+            && !anomaly.ops.is_empty()
+            && excerpt.is_none_or(|excerpt| excerpt.has_all_of(anomaly.key.as_ref()))
+    };
+    if !results.findings.iter().any(needs_facts) {
+        return;
+    }
+
+    let found = recheck(events, test, results);
+    for finding in results.findings.iter_mut().filter(|finding| needs_facts(finding)) {
+        let Some(again) = matching(&found, finding) else { continue };
+        finding.facts = again.facts.clone();
+        finding.diagnosis = again.diagnosis.clone();
+        finding.details.clone_from(&again.details);
+    }
+}
+
+/// Repeats the checks for which `results` has findings, and returns their findings, which have facts. Stored findings that none
 /// of these matches are diagnosed again and appended. Empty if the events are not a valid history of the run's model.
-pub(crate) fn recheck(events: &[Event], test: Option<&TestFile>, results: &Results) -> Vec<Finding> {
+fn recheck(events: &[Event], test: Option<&TestFile>, results: &Results) -> Vec<Finding> {
     let recorded = |name: fn(&TestFile) -> &String| test.map(name).filter(|name| !name.is_empty()).cloned();
     let mut options = Options::default();
     options.model = recorded(|test| &test.model);
@@ -28,15 +56,14 @@ pub(crate) fn recheck(events: &[Event], test: Option<&TestFile>, results: &Resul
     let Ok(history) = History::new(events) else { return Vec::new() };
     let Ok(mut plan) = Plan::new(&history, &options) else { return Vec::new() };
     plan.checks
-        .retain(|check| results.checks.get(check.name()).is_some_and(|stored| !stored.anomalies.is_empty()));
+        .retain(|check| results.checks.get(check.name()).is_some_and(|stored| !stored.findings.is_empty()));
     let mut evaluation = plan.begin();
     plan.run(&history, &mut evaluation);
     let mut found: Vec<_> = evaluation.findings().cloned().chain(unmerged_findings(&history)).collect();
     // This check knew less than the run did, such as its initial state.
     found.iter_mut().for_each(forget_expectation);
-    let stored = results.checks.keys().flat_map(|check| results.findings_of(check));
-    let mut merged: Vec<_> =
-        stored.filter(|one| matching(&found, &one.check, &one.anomaly).is_none()).collect();
+    let stored = results.findings_of_all_checks();
+    let mut merged: Vec<_> = stored.filter(|one| matching(&found, one).is_none()).cloned().collect();
     merged.iter_mut().for_each(|one| prepare_merged(one, &found));
     diagnose_findings(&history, &mut merged);
     found.append(&mut merged);
@@ -61,14 +88,15 @@ fn prepare_merged(stored: &mut Finding, found: &[Finding]) {
     }
 }
 
-/// The finding of `check` that has the same key and operations as `anomaly`. The same name is preferred but not required, because
-/// a later release may have corrected it.
-pub(crate) fn matching<'f>(findings: &'f [Finding], check: &str, anomaly: &Anomaly) -> Option<&'f Finding> {
+/// The finding that has the same check, key and operations as `stored`. The same name is preferred but not required, because
+/// the check may have been corrected since.
+fn matching<'f>(findings: &'f [Finding], stored: &Finding) -> Option<&'f Finding> {
+    let Finding { check, anomaly, .. } = stored;
     let has_proof = |finding: &&Finding| {
         // A run knew its bank's initial total. Here the total comes from the first snapshot, which is added to the proof.
         let ops = &finding.anomaly.ops;
         let is_same = *ops == anomaly.ops || (check == "bank" && ops.get(1..) == Some(&anomaly.ops[..]));
-        finding.check == check && finding.anomaly.key == anomaly.key && is_same
+        finding.check == *check && finding.anomaly.key == anomaly.key && is_same
     };
     let rank = |finding: &&Finding| {
         (
@@ -78,38 +106,4 @@ pub(crate) fn matching<'f>(findings: &'f [Finding], check: &str, anomaly: &Anoma
         )
     };
     findings.iter().filter(has_proof).min_by_key(rank)
-}
-
-impl RunEnd {
-    /// Converts the run's notes, which earlier releases stored only as text, to typed notes. Those on what was not tested and on
-    /// unmonitored nodes are recognized by their wording, and all others become remarks.
-    pub(crate) fn released_notes(&self) -> impl Iterator<Item = Note> {
-        self.notes.iter().map(|text| match text.strip_prefix(NOT_TESTED) {
-            Some(rest) => Note::new(NoteKind::NotTested, rest),
-            None if text == Self::UNWATCHED => Note::new(NoteKind::NodesNotWatched, text),
-            None => Note::remark(text),
-        })
-    }
-}
-
-impl Results {
-    /// Reconstructs how the run ended, for an older release whose `test.json` does not record that. It carries over the
-    /// sensitivity, and with their reasons the verdicts that checking the history cannot reproduce: all but `pass`, `unknown`,
-    /// and a violation that is not about recovery or crashes.
-    #[must_use]
-    pub fn end(&self) -> RunEnd {
-        let befell = |name: &str| self.checks.get(name).is_some_and(|c| c.valid == Validity::Invalid);
-        let stays = |verdict: &Verdict| match verdict {
-            Verdict::Pass | Verdict::Unknown => false,
-            Verdict::Violation => befell("recovery") || befell("crashes"),
-            _ => true,
-        };
-        let before = [self.verdict].into_iter().chain(self.also.iter().copied()).filter(stays);
-        let sentence = |verdict| {
-            format!("the verdict recorded at the end of the run was {verdict}: {}", self.reasons.join("; "))
-        };
-        let verdicts = before.map(|verdict| (verdict, sentence(verdict))).collect();
-        let coverage = Coverage { sensitivity: self.sensitivity_details.clone(), ..Coverage::default() };
-        RunEnd { coverage, told: verdicts, ..RunEnd::default() }
-    }
 }

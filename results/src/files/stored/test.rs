@@ -1,0 +1,26 @@
+//! Infers what `test.json` may not record about secrets.
+
+use crate::files::test_file::TestFile;
+use crate::text::secrets::REDACTED;
+
+/// Whether the nodes' logs may contain secrets. If the file does not say, any run with a cluster file counts: its nodes may have
+/// inherited any secret.
+pub(in crate::files) fn logs_may_hold_secrets(test: &TestFile) -> bool {
+    let had_cluster_file = test.options.get("cluster").is_some_and(|file| !file.is_null());
+    test.logs_may_hold_secrets.unwrap_or(had_cluster_file)
+}
+
+impl TestFile {
+    /// The options that held a secret, which was not stored. A `--var` is `var.NAME`.
+    #[must_use]
+    pub fn redacted_options(&self) -> Vec<String> {
+        let mut names = self.values_of("redacted");
+        // That list may be absent, but the command still shows the placeholder.
+        let after_flag = self.command.windows(2).filter(|pair| pair[0] == "--client").map(|pair| &*pair[1]);
+        let joined = self.command.iter().filter_map(|word| word.strip_prefix("--client="));
+        if after_flag.chain(joined).any(|client| client.contains(REDACTED)) {
+            names.push("client".to_owned());
+        }
+        names
+    }
+}
