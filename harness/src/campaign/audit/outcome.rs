@@ -103,7 +103,7 @@ impl Outcome {
 
     /// The limitation that kept the run from starting its load, if any.
     pub(super) fn limitation(&self) -> Option<Limitation> {
-        self.results.as_ref().filter(|results| results.verdict == Verdict::Usage)?.limitation
+        limitation(self.results.as_ref()?)
     }
 
     /// The number of checked requests for each feature of the API. Empty unless the check `api` ran.
@@ -156,4 +156,32 @@ impl Outcome {
 fn read_results(run: &Path) -> anyhow::Result<Results> {
     let folder = RunFolder::open(run)?;
     folder.read_json(&folder.results_json())?.context("it has no results.json")
+}
+
+fn limitation(results: &Results) -> Option<Limitation> {
+    results.limitation.filter(|_| results.verdict == Verdict::Usage)
+}
+
+/// What the progress lines call a run that a limitation kept from starting its load.
+pub(super) fn label(results: &Results) -> Option<&'static str> {
+    limitation(results).map(|limitation| match limitation {
+        Limitation::NotOffered => Answer::NotOffered.words(),
+        _ => Answer::NotShown.words(),
+    })
+}
+
+pub(super) fn findings(outcomes: &[Outcome]) -> Vec<Finding<'_>> {
+    let all = outcomes.iter().flat_map(|outcome| outcome.evidence.iter().map(move |one| (outcome, one)));
+    let evidence: Vec<_> = all.clone().map(|(_, (_, evidence))| evidence.clone()).collect();
+    all.zip(attribute(&evidence))
+        .map(|((outcome, (finding, evidence)), attribution)| Finding {
+            workload: outcome.guarantee.workload,
+            name: finding.name(),
+            general_names: &finding.general_names,
+            explanation: &finding.anomaly.explanation,
+            features: evidence.request_features(),
+            attribution,
+            status: finding.baseline,
+        })
+        .collect()
 }

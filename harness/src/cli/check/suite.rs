@@ -12,6 +12,7 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 
 use anyhow::Context;
+use growler_checker::finding::Finding;
 use growler_results::run::read_json;
 use growler_results::schema::Versioned;
 use growler_results::suite::runs::SuiteRuns;
@@ -91,9 +92,9 @@ fn check_row(suite: &mut SuiteFile, row: usize, folder: &SuiteFolder, given: &Pa
                     add_note(suite, row, note);
                 }
                 add_results(suite, row, run.seed, Some(&results));
-                recorded_notes.extend(recorded.iter().flat_map(|recorded| recorded.notes.clone()));
+                recorded_notes.extend(recorded.iter().flat_map(|recorded| recorded.note_texts()));
                 current_notes.extend(results.note_texts());
-                revision(&run, *results, recorded.as_deref())
+                revision(&run, &results, recorded.as_deref())
             }
         };
         // Leave an unchanged run as it was counted. That cannot be recomputed, since an audit does not store its expect-file.
@@ -145,11 +146,12 @@ fn recheck(run: &Run, folder: &SuiteFolder, given: &Path) -> anyhow::Result<Rech
 
 /// The revision that the new `results` require. `None` if the verdict, the models and the anomaly names are as recorded, and
 /// there is no new secondary verdict `internal` or `environment`.
-fn revision(run: &Run, results: Results, recorded: Option<&Results>) -> Option<Revision> {
+fn revision(run: &Run, results: &Results, recorded: Option<&Results>) -> Option<Revision> {
     let has_same_findings = recorded.is_some_and(|recorded| {
-        names(recorded) == names(&results) && other_model(recorded, &results).is_none()
+        names(recorded) == names(results) && other_model(recorded, results).is_none()
     });
-    let also: Vec<Verdict> = results.also.into_iter().filter(|verdict| !run.also.contains(verdict)).collect();
+    let also: Vec<Verdict> =
+        results.also.iter().copied().filter(|verdict| !run.also.contains(verdict)).collect();
     let has_new_failure =
         also.iter().any(|verdict| matches!(verdict, Verdict::Internal | Verdict::Environment));
     let stands = has_same_findings && !has_new_failure && run.verdict == Some(results.verdict);
@@ -173,7 +175,7 @@ fn other_model(recorded: &Results, results: &Results) -> Option<String> {
 }
 
 fn names(results: &Results) -> BTreeSet<&str> {
-    results.findings.iter().map(|finding| finding.name()).collect()
+    results.findings.iter().map(Finding::name).collect()
 }
 
 /// This process's arguments for checking one run: with `run` in place of the suite's path `given`, and with `--json`.

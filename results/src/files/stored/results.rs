@@ -237,14 +237,13 @@ fn reports(checks: BTreeMap<String, CheckResult>, listed: &[Finding]) -> BTreeMa
         baselines.entry(finding.name()).or_insert(finding.baseline);
     }
 
-    let complete = |finding: Finding| {
+    let complete = |mut finding: Finding| {
         let mut alike =
             by_proof.get(&(finding.check.as_str(), &finding.anomaly.ops[..])).into_iter().flatten();
         if let Some(whole) = alike.find(|whole| whole.anomaly == finding.anomaly) {
             return Finding::clone(whole);
         }
         // It is listed under another check, with the same name.
-        let mut finding = finding;
         finding.baseline = baselines.get(finding.name()).copied().flatten();
         finding
     };
