@@ -278,7 +278,7 @@ run = "exec python3 -m http.server --bind 127.0.0.1 {{ port.client }}"
     for faults in ["partition", "none"] {
         let options = ["--time", "3s", "--rate", "50", "--fault-window", "300ms", "--faults", faults];
         let outcome = tickets(Bug::None).run(options.into_iter().chain(place)).unwrap();
-        let is_noted = outcome.results.notes.iter().any(|note| note.contains(NOTE));
+        let is_noted = outcome.results.notes.iter().any(|note| note.text.contains(NOTE));
         assert_eq!(is_noted, faults == "partition", "{outcome}");
     }
 }

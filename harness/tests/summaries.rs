@@ -319,5 +319,5 @@ fn a_violation_without_a_failing_finding_still_has_its_reason() {
     results.reasons[0].anomaly = Some("wrong-item".to_owned());
 
     let lines = Summary::of_run(&run, &results).lines(Layout::default());
-    assert_eq!(lines[0].trim_start(), results.reasons[0]);
+    assert_eq!(lines[0].trim_start(), results.reasons[0].text);
 }

@@ -31,8 +31,6 @@ pub(crate) use reader::{fill_indexes_and_times, read_blocks, read_lines, reason}
 pub(crate) use source::{BOM, EVENT_BYTES_MAX, Source, TOO_LONG, skip_bom};
 pub use writer::{RecordError, Recorder, Written};
 
-#[allow(deprecated)]
-
 /// The names of a history in a run directory, in the order of preference.
 const OWN: [&str; 2] = ["history.jsonl", "history.jsonl.zst"];
 

@@ -20,7 +20,7 @@ pub(crate) mod notes;
 pub mod page;
 pub mod runs;
 pub mod summary;
-pub mod table;
+mod table;
 
 pub use count::{Ending, count};
 pub use figure::{Better, Figure, Over, Unit};

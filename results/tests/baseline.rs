@@ -209,7 +209,7 @@ fn a_case_that_differs_only_in_a_later_step_names_that_step() {
 
         assert_eq!(results.verdict, Violation);
         assert_eq!(
-            results.reasons,
+            results.reason_texts(),
             [format!(
                 "new: a: {SHAPE} at {difference}, beside the recorded valid-request-rejected at step 2"
             )]
@@ -331,7 +331,7 @@ fn a_new_case_leads_even_if_it_is_grouped_with_known_ones() {
 
     let findings = results.findings.iter().map(|one| (one.baseline.unwrap(), one.anomaly.ops[0], one.count));
     assert_eq!(Vec::from_iter(findings), [(BaselineStatus::New, 2, 1), (BaselineStatus::Known, 1, 2)]);
-    assert_eq!(results.reasons[0], "new: b: wrong-item at step 2: 1");
+    assert_eq!(results.reasons[0].text, "new: b: wrong-item at step 2: 1");
 }
 
 #[test]

@@ -20,7 +20,7 @@ fn stale_read() -> (TempDir, RunFolder) {
     let run = support::run(out.path(), 100, true);
     let mut results: Results = run.read_json(&run.results_json()).unwrap().unwrap();
     // The second one is shorter, and would come first.
-    results.checks.get_mut("linearizable").unwrap().anomalies.truncate(1);
+    results.checks.get_mut("linearizable").unwrap().findings.truncate(1);
     run.write_json(&run.results_json(), &results).unwrap();
     (out, run)
 }

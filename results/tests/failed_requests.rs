@@ -54,12 +54,12 @@ fn many_failures_are_a_note_and_most_are_no_pass() {
     for failed in [11, 100] {
         let found = run.with(failed, &error);
         assert_eq!(found.verdict, Verdict::Pass);
-        assert!(found.notes.iter().any(|note| note.starts_with(&format!("{failed} of 200 requests"))));
+        assert!(found.note_texts().iter().any(|note| note.starts_with(&format!("{failed} of 200 requests"))));
     }
     let found = run.with(101, &error);
     let reason = "101 of 200 requests (50.50 %) failed while no fault was active; the commonest error is http-500 (101)";
     assert_eq!(
-        (found.verdict, found.reasons, found.notes),
+        (found.verdict, found.reason_texts(), found.note_texts()),
         (Verdict::Vacuous, vec![reason.to_owned()], vec![])
     );
 }
@@ -74,7 +74,7 @@ fn the_cause_is_named_with_advice() {
         (json!("timeout"), "a longer --timeout"),
         (json!("client:busy"), "must report it as `condition-failed` or `conflict`"),
     ] {
-        let reasons = Run::default().with(150, &error).reasons;
+        let reasons = Run::default().with(150, &error).reason_texts();
         assert!(reasons[0].contains(text), "{reasons:?}");
     }
 }
@@ -82,7 +82,7 @@ fn the_cause_is_named_with_advice() {
 #[test]
 fn indeterminate_requests_are_never_called_rejections() {
     let run = Run { are_failures_indeterminate: true, ..Run::default() };
-    let reasons = run.with(150, &json!("client:TimeoutError")).reasons;
+    let reasons = run.with(150, &json!("client:TimeoutError")).reason_texts();
     assert!(reasons[0].contains("--timeout") && !reasons[0].contains("condition-failed"), "{reasons:?}");
 }
 
@@ -108,7 +108,11 @@ fn a_client_that_often_breaks_the_protocol_does_not_pass() {
         assert_eq!(Run::default().with(10, &json!(error)).verdict, Verdict::Pass);
         let found = Run::default().with(11, &json!(error));
         assert_eq!(found.verdict, Verdict::Vacuous);
-        assert!(found.reasons[0].ends_with("the client broke the protocol 11 times"), "{:?}", found.reasons);
+        assert!(
+            found.reasons[0].text.ends_with("the client broke the protocol 11 times"),
+            "{:?}",
+            found.reasons
+        );
     }
     assert_eq!(Run::default().with(11, &json!("client:client-error")).verdict, Verdict::Pass);
 }

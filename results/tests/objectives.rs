@@ -211,7 +211,10 @@ fn failed_requests_are_slower_than_any_limit_however_fast_they_fail() {
         requests.iter_mut().step_by(20).for_each(|request| request.outcome = outcome);
         let missed = results("read.p99<10ms", &requests, &Value::Null);
         let reason = "slo-missed: read.p99 is infinite over 1\u{202f}000 requests (only 95.00 % were served), but must be below 10ms";
-        assert_eq!((missed.verdict, &missed.reasons[..]), (Verdict::Violation, &[reason.to_owned()][..]));
+        assert_eq!(
+            (missed.verdict, &missed.reason_texts()[..]),
+            (Verdict::Violation, &[reason.to_owned()][..])
+        );
         assert_eq!(
             serde_json::from_value::<Results>(json!(missed)).unwrap(),
             missed,
@@ -234,7 +237,7 @@ fn arrivals_that_a_hang_kept_from_being_sent_count_as_slow() {
     let hung = results("read.p99<10ms", &reads(800), &json!({"backlog": 200, "backlog_age_ns": 2_000 * MS}));
     assert_eq!(hung.verdict, Verdict::Violation);
     assert_eq!(figure(hung.performance.as_ref().unwrap(), "read.p99"), Some((1_900e6, 1000)));
-    assert!(hung.notes[0].starts_with("about 200 requests were due but unsent"), "{:?}", hung.notes);
+    assert!(hung.note_texts()[0].starts_with("about 200 requests were due but unsent"), "{:?}", hung.notes);
 }
 
 #[test]
@@ -343,7 +346,7 @@ fn a_window_fails_only_by_what_it_proves_alone() {
         assert_eq!(judged("throughput>90", &requests, &test, Judgement::default()).verdict, expected);
     }
     let alone = results("throughput>40", &reads(200), &Value::Null);
-    assert!(alone.reasons[0].ends_with("growler's rate asked for only 20.0/s"), "{:?}", alone.reasons);
+    assert!(alone.reasons[0].text.ends_with("growler's rate asked for only 20.0/s"), "{:?}", alone.reasons);
     let outage = RunEnd { environment: vec!["outage".to_owned()], ..RunEnd::default() };
     assert_eq!(window("p99<100ms", 200, Value::Null, outage), (Verdict::Environment, Some((200, 0))));
 }

@@ -7,6 +7,7 @@ mod groups;
 use std::fs;
 use std::path::Path;
 
+use growler_checker::finding::{Facts, Finding};
 use growler_checker::history::{Event, EventType, Process};
 use growler_checker::sensitivity::Sensitivity;
 use growler_checker::verdict::Anomaly;
@@ -156,9 +157,9 @@ fn hostile(out: &Path) -> RunFolder {
     events.push(Event::new(Process::Nemesis, EventType::Info, EVIL, json!(EVIL)));
     support::write_history(&run, &events);
     let mut results: Results = run.read_json(&run.results_json()).unwrap().unwrap();
-    results.reasons.push(EVIL.to_owned());
+    results.add(results.verdict, EVIL.to_owned());
     let mut check = results.checks["linearizable"].clone();
-    for anomaly in &mut check.anomalies {
+    for Finding { anomaly, .. } in &mut check.findings {
         anomaly.kind = EVIL.to_owned();
         anomaly.explanation = EVIL.to_owned();
         anomaly.key = Some(EVIL.into());
@@ -305,7 +306,7 @@ fn findings_and_operations_have_addresses_and_every_link_leads_somewhere() {
     let ids = ids(&page);
     assert!(ids.iter().all(|id| ids.iter().filter(|other| other == &id).count() == 1), "{ids:?}");
     let results: Results = run.read_json(&run.results_json()).unwrap().unwrap();
-    for (at, anomaly) in results.checks["linearizable"].anomalies.iter().enumerate() {
+    for (at, Finding { anomaly, .. }) in results.checks["linearizable"].findings.iter().enumerate() {
         let finding = format!("finding-{}", at + 1);
         assert!(ids.contains(&finding.as_str()), "{ids:?}");
         for op in &anomaly.ops {
@@ -347,7 +348,8 @@ fn what_proves_a_violation_is_whole() {
     support::write_history(&run, &events);
     let mut results: Results = run.read_json(&run.results_json()).unwrap().unwrap();
     let check = results.checks.get_mut("linearizable").unwrap();
-    check.anomalies = vec![Anomaly { context: vec![0], ..Anomaly::claim("wrong-total", &[2]) }];
+    let proof = Anomaly { context: vec![0], ..Anomaly::claim("wrong-total", &[2]) };
+    check.findings = vec![Finding::of(proof, Facts::Unstated)];
     run.write_json(&run.results_json(), &results).unwrap();
 
     let page = built(&run);

@@ -11,7 +11,9 @@ use growler_results::comparison::{Options, compare};
 use growler_results::repro::Repro;
 use growler_results::runs_index::Listing;
 use growler_results::secrets::redacted;
+use growler_results::suite::runs::SuiteRuns;
 use growler_results::suite::{self, SuiteFile, SuiteFolder};
+use growler_results::summary::data::Summary;
 use growler_results::text::escape::json_file;
 use growler_results::text::redaction::known::{SecretSet, masked, masked_output};
 use growler_results::text::redaction::supplied::redacted_arguments;
@@ -235,7 +237,7 @@ fn write_suite_and_audit(out: &Path, text: &str) {
         ("summary.md", suite::summary::render(&file)),
         ("audit.json", json_file(&audit).unwrap()),
         ("audit.html", audit.page().unwrap()),
-        ("audit.md", audit.summary(&file)),
+        ("audit.md", Summary::of_audit(&audit, &SuiteRuns::default()).markdown()),
     ] {
         fs::write(folder.path().join(name), contents).unwrap();
     }

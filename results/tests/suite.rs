@@ -4,9 +4,12 @@ use std::collections::BTreeMap;
 
 use growler_checker::verdict::Validity;
 use growler_results::Verdict;
+use growler_results::suite::runs::SuiteRuns;
 use growler_results::suite::{
-    Better, Figure, Map, Measured, Over, Row, Run, SuiteFile, SuiteFolder, Unit, junit, page, summary, table,
+    Better, Figure, Map, Measured, Over, Row, Run, SuiteFile, SuiteFolder, Unit, junit, page, summary,
 };
+use growler_results::summary::data::Summary;
+use growler_results::summary::text::Layout;
 use growler_results::verdict::OpCounts;
 use serde_json::{Value, json};
 
@@ -225,7 +228,7 @@ fn a_ci_sees_every_run_and_is_never_greener_than_the_verdict() {
 #[test]
 fn a_pass_is_a_table_without_reasons() {
     let suite = suite(vec![measured_row(3, "strict", 2, 2), measured_row(3, "strict", 3, 3)]);
-    let lines = table::lines(&suite);
+    let lines = Summary::of_suite(&suite, &SuiteRuns::default()).lines(Layout::default());
     assert_eq!(lines[0], "target: the bundled store");
     assert!(lines[2].starts_with("row ") && lines[2].contains("Δ p99"), "{lines:#?}");
     assert!(lines[3].contains("measured") && lines[3].contains("broken (1 of 2)"), "{lines:#?}");

@@ -102,7 +102,7 @@ impl Simulation {
         let results = self.results(&[]);
         assert!(results.checks.contains_key("goodput"));
         assert!(
-            results.verdict == verdict && results.reasons.concat().contains(words),
+            results.verdict == verdict && results.reason_texts().concat().contains(words),
             "{:?}",
             results.reasons
         );
@@ -213,11 +213,11 @@ fn a_busy_machine_explains_a_missed_recovery_if_it_took_half_of_the_time() {
     };
     let excused = judged(&[[5000, 8000]], &["recovery<3s"]);
     assert_eq!((excused.verdict, excused.objectives[0].status), (Verdict::Vacuous, Status::Undecided));
-    assert!(excused.reasons.concat().contains("recovery is undecided"), "{:?}", excused.reasons);
+    assert!(excused.reason_texts().concat().contains("recovery is undecided"), "{:?}", excused.reasons);
     for periods in [&[][..], &[[6000, 6500]], &[[10_000, 20_000]]] {
         let found = judged(periods, &["recovery<3s"]);
         assert_eq!(
-            (found.checks["recovery"].anomalies.len(), found.objectives[0].status),
+            (found.checks["recovery"].findings.len(), found.objectives[0].status),
             (1, Status::Missed)
         );
     }

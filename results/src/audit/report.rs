@@ -136,11 +136,11 @@ mod tests {
         assert!(!audit.knows("bank", &anomalies(&["torn-read", "lost-write"])));
         assert!(!audit.knows("bank", &anomalies(&[])));
         assert!(!audit.knows("set", &anomalies(&["torn-read"])));
-        let lines = audit.lines();
-        assert_eq!(lines[0], "one    kept         1\u{202f}234 operations, 56 races, sensitivity 0.98");
-        assert_eq!(lines[1], "two    broken       torn-read (3)");
-        assert!(lines[2].starts_with("three  not offered  it does not offer"));
-        let page = audit.page().unwrap();
+        let row = |at: usize| (audit.promises[at].answer.words(), audit.promises[at].grounds());
+        assert_eq!(row(0), ("kept", "1\u{202f}234 operations, 56 races, sensitivity 0.98".to_owned()));
+        assert_eq!(row(1), ("broken", "torn-read (3)".to_owned()));
+        assert!(row(2).0 == "not offered" && row(2).1.starts_with("it does not offer"));
+        let page = Audit::from(audit).page().unwrap();
         assert!(
             page.contains("torn-read (3)") && page.contains("&lt;b&gt;this") && !page.contains("<b>this")
         );

@@ -7,8 +7,6 @@ use crate::summary::data::{Table, TableRow};
 use crate::text::words::grouped;
 use crate::verdict::Verdict;
 
-#[allow(deprecated)]
-
 /// A short summary leaves out the rows that simply passed if there are more rows than this, or if all runs passed.
 const ALL_SHOWN_MAX: usize = 6;
 

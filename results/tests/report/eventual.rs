@@ -250,7 +250,7 @@ fn only_what_was_counted_is_shown() {
         check.stats.retain(|stat, _| name == "convergence" && stat == "keys_judged");
         check.stats.insert("read-your-writes".to_owned(), json!({"judged": "many", "by": 3}));
         check.stats.insert("sides".to_owned(), json!({"side": []}));
-        check.anomalies.clear();
+        check.findings.clear();
     }
     run.write_json(&run.results_json(), &results).unwrap();
     let page = built(&run);

@@ -1,6 +1,7 @@
 //! Findings are grouped by kind, or by incident.
 
-use growler_checker::verdict::{Anomaly, CheckResult, Validity};
+use growler_checker::finding::{Facts, Finding};
+use growler_checker::verdict::{Anomaly, Report, Validity};
 use growler_results::Results;
 use serde_json::json;
 
@@ -11,13 +12,13 @@ fn assert_lists(lost: u64, order: &[&str]) {
     let out = tempfile::tempdir().unwrap();
     let run = support::run(out.path(), 3_000, true);
     let mut results: Results = run.read_json(&run.results_json()).unwrap().unwrap();
-    let found = |kind: &str, ops: &[u64]| Anomaly {
-        explanation: format!("{kind} of {} operations", ops.len()),
-        ..Anomaly::claim(kind, ops)
+    let found = |kind: &str, ops: &[u64]| {
+        let explanation = format!("{kind} of {} operations", ops.len());
+        Finding::of(Anomaly { explanation, ..Anomaly::claim(kind, ops) }, Facts::Unstated)
     };
     let check = results.checks.get_mut("linearizable").unwrap();
-    check.anomalies = vec![found("stale-read", &[0, 2, 4, 6]), found("lost-write", &[lost])];
-    check.anomalies.extend([found("stale-read", &[0, 2]), found("stale-read", &[0, 2, 4])]);
+    check.findings = vec![found("stale-read", &[0, 2, 4, 6]), found("lost-write", &[lost])];
+    check.findings.extend([found("stale-read", &[0, 2]), found("stale-read", &[0, 2, 4])]);
     check.stats.insert("lost-write".to_owned(), json!(300));
     run.write_json(&run.results_json(), &results).unwrap();
 
@@ -51,10 +52,10 @@ fn a_crash_does_not_clear_an_undecided_model() {
     let out = tempfile::tempdir().unwrap();
     let run = support::run(out.path(), 100, true);
     let mut results: Results = run.read_json(&run.results_json()).unwrap().unwrap();
-    let anomalies = vec![Anomaly::claim("node-crashed", &[])];
-    let crashed = CheckResult { valid: Validity::Invalid, anomalies, ..CheckResult::valid() };
+    let findings = vec![Finding::of(Anomaly::claim("node-crashed", &[]), Facts::Unstated)];
+    let crashed = Report { valid: Validity::Invalid, findings, ..Report::valid() };
     for (check, lead) in
-        [(CheckResult::valid(), "was not violated"), (CheckResult::undecided("no time"), "was not decided")]
+        [(Report::valid(), "was not violated"), (Report::undecided("no time"), "was not decided")]
     {
         results.checks = [("crashes".to_owned(), crashed.clone()), ("linearizable".to_owned(), check)].into();
         run.write_json(&run.results_json(), &results).unwrap();

@@ -4,7 +4,10 @@ use growler_checker::api::{Feature, Kind};
 use growler_checker::finding::Facts;
 use growler_checker::finding::facts::api::ApiFacts;
 use growler_results::audit::Answer::{self, Broken, Kept, NotOffered, NotShown};
+use growler_results::suite::runs::SuiteRuns;
 use growler_results::suite::{Row, Run, junit, page};
+use growler_results::summary::data::Summary;
+use growler_results::summary::text::Layout;
 use growler_workloads::audit::GUARANTEES;
 use serde_json::{Value, json};
 
@@ -126,7 +129,14 @@ impl Runs {
         assert_eq!((suite.verdict, audit.reasons.is_empty()), (Some(verdict), verdict == Pass));
         let xml = junit::render(&suite).unwrap();
         assert_eq!(!xml.contains("<error") && !xml.contains("<failure"), verdict == Pass, "{xml}");
-        assert!(audit.summary(&suite).lines().next().unwrap().contains(verdict.name()));
+        assert!(
+            Summary::of_audit(&audit, &SuiteRuns::default())
+                .markdown()
+                .lines()
+                .next()
+                .unwrap()
+                .contains(verdict.name())
+        );
         for html in [audit.page().unwrap(), page::render(&suite).unwrap()] {
             assert!(html.contains(&format!("class=\"verdict {verdict}\"")));
         }
@@ -161,6 +171,11 @@ const UNTESTABLE: &str = "untestable";
 
 fn names(names: &[&str]) -> Vec<String> {
     names.iter().map(|name| (*name).to_owned()).collect()
+}
+
+/// What an audit prints after its verdict.
+fn lines(audit: &Audit) -> Vec<String> {
+    Summary::of_audit(audit, &SuiteRuns::default()).lines(Layout::default())
 }
 
 #[test]
@@ -317,7 +332,7 @@ fn reports_show_causes_by_severity_and_what_was_left_out() {
     );
     let page = audit.page().unwrap();
     assert!(!page.contains("<i>why"));
-    let screen = audit.lines().join("\n");
+    let screen = lines(&audit).join("\n");
     for text in ["not tested: local indexes", "3 entries vanished", "another defect", "money-lost (1)"] {
         assert!(page.contains(text), "{text}");
     }
@@ -354,9 +369,9 @@ fn the_text_fits_one_screen_and_blames_no_option_that_was_not_given() {
     GUARANTEES.iter().for_each(|row| runs.run(row.workload).reasons.push(long.clone()));
     runs.selection.skip = names(&["restore"]);
     let mut audit = runs.audit(None);
-    assert!(audit.lines().contains(&"note: left out by --only or --skip: restore".to_owned()));
+    assert!(lines(&audit).contains(&"note: left out by --only or --skip: restore".to_owned()));
     audit.left_out.insert("restore".to_owned(), "it needs more load".to_owned());
-    let screen = audit.lines().join("\n");
+    let screen = lines(&audit).join("\n");
     assert!(screen.lines().count() < 30 && screen.len() < 2_000, "{screen}");
     assert!(screen.contains("optional, and not run: restore") && !screen.contains("--skip"), "{screen}");
 }
@@ -369,7 +384,7 @@ fn a_defect_of_one_client_comes_first_and_is_not_called_a_race() {
     assert_eq!((rows(&audit, Broken), rows(&audit, NotShown)), (vec!["api"], vec!["counter"]));
     assert_eq!((audit.table.promises[0].workload.as_str(), audit.causes.len()), ("api", 1));
     assert_eq!((audit.features["ADD"], audit.features["REMOVE"]), (7, 0));
-    for report in [audit.lines().join("\n"), audit.page().unwrap()] {
+    for report in [lines(&audit).join("\n"), audit.page().unwrap()] {
         assert!(
             report.contains("wrong-item: UpdateItem, ADD") && report.contains("api exercised 1 of"),
             "{report}"
@@ -387,7 +402,7 @@ fn a_row_that_the_expect_file_lacks_is_reported_and_does_not_fail() {
         (audit.table.verdict, rows(&audit, Broken), &audit.unlisted),
         (Pass, vec!["api"], &names(&["api"]))
     );
-    assert!(audit.lines().iter().any(|line| line.starts_with("note: not in --expect-file")));
+    assert!(lines(&audit).iter().any(|line| line.starts_with("note: not in --expect-file")));
     assert_eq!(Runs::new().ended("api", Vacuous, &[]).verdict(&earlier), Pass);
     assert_eq!(Runs::new().ended("api", Internal, &[]).verdict(&earlier), Internal);
     for required in ["api", "all"] {

@@ -76,7 +76,7 @@ fn certificates_that_prove_nothing_are_a_defect_of_growler() {
     let results = tampered(|anomalies| anomalies.iter_mut().for_each(|anomaly| anomaly.ops.truncate(1)));
     assert_eq!(results.verdict, Verdict::Internal);
     assert_eq!(results.verdict.exit_code(), 255);
-    let [first, _] = results.reasons.as_slice() else { panic!("{:?}", results.reasons) };
+    let [first, _] = &results.reason_texts()[..] else { panic!("{:?}", results.reasons) };
     for said in ["on key a", "proves nothing", "bug in growler", "report", "kept.jsonl"] {
         assert!(first.contains(said), "{first}");
     }
@@ -87,7 +87,7 @@ fn certificates_that_prove_nothing_are_a_defect_of_growler() {
 fn one_proven_violation_is_enough_and_the_defect_is_reported_beside_it() {
     let results = tampered(|anomalies| anomalies[0].ops.truncate(1));
     assert_eq!(results.verdict, Verdict::Violation);
-    let [violation, defect] = results.reasons.as_slice() else { panic!("{:?}", results.reasons) };
+    let [violation, defect] = &results.reason_texts()[..] else { panic!("{:?}", results.reasons) };
     assert!(!violation.contains("more)"), "what is not proven is not counted: {violation}");
     assert!(defect.contains("on key a") && defect.contains("bug in growler"), "{defect}");
 }
@@ -117,7 +117,7 @@ fn nothing_excuses_a_wrong_certificate() {
 fn a_check_that_panics_is_a_defect_and_stops_no_other() {
     let broken = judged(vec![Box::new(Broken)], Expectations::default());
     assert_eq!(broken.verdict, Verdict::Internal);
-    assert!(broken.reasons[0].contains("20 events are too many"), "{:?}", broken.reasons);
+    assert!(broken.reasons[0].text.contains("20 events are too many"), "{:?}", broken.reasons);
     let both = judged(vec![Box::new(Broken), Box::new(Tampered(|_| {}))], Expectations::default());
     assert_eq!(both.verdict, Verdict::Violation);
     assert_eq!(both.checks.len(), 2);
