@@ -264,7 +264,7 @@ fn a_finding_in_a_group_is_that_of_the_whole_history_and_has_its_diagram() {
     let in_groups = results(evaluate_long(&recording, &Options::default()), &events);
     let whole = results(undivided(&events, &Options::default()), &events);
     assert_eq!((in_groups.findings.len(), &in_groups.findings), (1, &whole.findings));
-    assert_eq!(json!(in_groups.checks), json!(whole.checks));
+    assert_eq!(json!(in_groups)["checks"], json!(whole)["checks"]);
 
     let page = tempfile::NamedTempFile::new().unwrap();
     recording.write_page("history".as_ref(), &in_groups, page.path()).unwrap();

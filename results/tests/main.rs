@@ -30,6 +30,7 @@ mod runs_index;
 mod secrets;
 mod sequential_objectives;
 mod spellings;
+mod stored;
 mod suite;
 mod support;
 mod table_diagrams;
