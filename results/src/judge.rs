@@ -119,9 +119,7 @@ impl<'c> Judgement<'c> {
             also: Vec::new(),
             valid: evaluation.validity(),
             reasons: Vec::new(),
-            notes: Vec::new(),
-            typed_reasons: Vec::new(),
-            typed_notes: notes,
+            notes,
             limitation: run.and_then(|run| run.test.limitation),
             model: evaluation.model.clone(),
             promise: evaluation.promise.clone(),
@@ -129,7 +127,7 @@ impl<'c> Judgement<'c> {
             run: run.map(|run| run.folder.path().display().to_string()),
             seed: run.map(|run| run.test.seed),
             allowed: names(&permitted).difference(&names(&forbidden)).cloned().collect(),
-            checks: reports.iter().map(|(name, report)| (name.clone(), report.view())).collect_tree(),
+            checks: reports.clone(),
             findings: found.into_iter().cloned().collect(),
             stats: outcomes.counts(),
             failures: outcomes.failures(),
@@ -158,7 +156,7 @@ impl<'c> Judgement<'c> {
         let error = judgement.error_behind(run).filter(|_| verdict != Verdict::Pass);
         let mut notes = Vec::from_iter(error.map(|error| Note::remark(error.quotation())));
         notes.extend(run.into_iter().flat_map(notes::of_run));
-        notes.extend(judgement.results.typed_notes.iter().cloned());
+        notes.extend(judgement.results.notes.iter().cloned());
 
         let details = run.map(|run| run.end.coverage.sensitivity.clone()).unwrap_or_default();
         let tallies = by_kind(&details);
@@ -168,10 +166,8 @@ impl<'c> Judgement<'c> {
         Results {
             verdict,
             also: Verdict::ALL.into_iter().filter(is_outranked).collect(),
-            reasons: reasons.iter().map(|reason| reason.text.clone()).collect(),
-            notes: notes.iter().map(Note::to_string).collect(),
-            typed_reasons: reasons,
-            typed_notes: notes,
+            reasons,
+            notes,
             sensitivity: (!details.is_empty()).then_some(shares),
             sensitivity_allowed: allowed.map(|&kind| kind.to_owned()).collect(),
             sensitivity_intervals: intervals.collect_tree(),

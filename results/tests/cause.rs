@@ -3,7 +3,7 @@
 use std::fs;
 use std::os::unix::fs::{FileExt, symlink};
 
-use growler_results::files::end_file::EndFile;
+use growler_results::files::stored::end::EndFile;
 use growler_results::judge::Checked;
 use growler_results::plan::PlanFile;
 use growler_results::repro::Repro;
@@ -24,7 +24,7 @@ fn stale_read() -> (TempDir, RunFolder) {
     let run = support::run(out.path(), 100, true);
     let mut results: Results = run.read_json(&run.results_json()).unwrap().unwrap();
     // The second one is shorter, and would come first.
-    results.checks.get_mut("linearizable").unwrap().anomalies.truncate(1);
+    results.checks.get_mut("linearizable").unwrap().findings.truncate(1);
     run.write_json(&run.results_json(), &results).unwrap();
     (out, run)
 }

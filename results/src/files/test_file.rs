@@ -14,7 +14,7 @@ use growler_checker::verdict::features::FeatureSupport;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
-use super::end_file::EndFile;
+use super::stored::end::EndFile;
 pub use super::outside_cpu::{BusyPeriod, OutsideCpu};
 use crate::baseline::Gate;
 use crate::history::requests::has_key_prefix;

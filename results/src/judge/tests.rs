@@ -77,7 +77,7 @@ fn crash() -> Crash {
 
 fn verdict(input: &Input) -> (Verdict, Vec<String>) {
     let results = input.results();
-    (results.verdict, results.reasons)
+    (results.verdict, results.reason_texts())
 }
 
 #[test]
@@ -160,13 +160,12 @@ fn what_is_left_beside_an_allowed_anomaly_must_be_judged_and_be_enough() {
 fn a_server_that_is_wrong_in_one_thing_is_reported_as_such() {
     let note = "checked separately: images are wrong on 2 keys; reads and conditions are right on all \
                 9 keys";
-    assert_eq!(of_items(&["stale-read"], 100, 100).results().notes, [note]);
+    assert_eq!(of_items(&["stale-read"], 100, 100).results().note_texts(), [note]);
     let input = expecting(of_items(&["stale-read", "stale-read", "lost-write"], 9, 9), &["stale-read"], &[]);
     let results = input.results();
-    assert_eq!(results.notes, [note, "allowed or expected: 2 stale-read"]);
+    assert_eq!(results.note_texts(), [note, "allowed or expected: 2 stale-read"]);
     assert_eq!(results.allowed, ["stale-read"]);
-    let findings = results.worth_telling(&results.checks["linearizable"]);
-    assert_eq!(findings[0].kind, "lost-write", "what nobody knew comes first");
+    assert_eq!(results.findings[0].name(), "lost-write", "what nobody knew comes first");
 }
 
 #[test]
@@ -178,7 +177,7 @@ fn of_thousands_of_anomalies_the_first_of_each_key_are_listed_and_all_are_counte
     findings[2_600].anomaly.kind = "lost-write".to_owned();
     let results = input.results();
     let check = &results.checks["linearizable"];
-    let of = |at| check.anomalies.iter().filter(|anomaly| anomaly.key == Some(key(at))).count();
+    let of = |at| check.findings.iter().filter(|one| one.anomaly.key == Some(key(at))).count();
     assert_eq!((of(0), of(2_999)), (100, 100));
     assert_eq!(of(2_600), 300, "a name shows there first, and what was found before it belongs to it");
     assert_eq!((&check.stats["stale-image"], &check.stats["lost-write"]), (&2_999.into(), &1.into()));
@@ -234,9 +233,9 @@ fn keys_without_a_final_answer_are_reported_as_vacuous_or_not_recovered() {
         )
     };
     assert_eq!(verdict(&ending(5, true)), (Verdict::Pass, Vec::new()));
-    assert_eq!(ending(5, true).results().notes, [format!("blind spot: {}", sentence(5))]);
+    assert_eq!(ending(5, true).results().note_texts(), [format!("blind spot: {}", sentence(5))]);
     assert_eq!(verdict(&ending(6, false)), (Verdict::Vacuous, vec![sentence(6)]));
-    assert_eq!(ending(6, false).results().notes, Vec::<String>::new());
+    assert_eq!(ending(6, false).results().note_texts(), Vec::<String>::new());
     let red = format!("{NOT_RECOVERED}: {}", sentence(6));
     assert_eq!(verdict(&ending(6, true)), (Verdict::Violation, vec![red]));
     let mut interrupted = ending(6, true);
@@ -400,9 +399,9 @@ fn a_stored_reason_of_any_verdict_counts() {
 fn crashes_are_not_checked_where_no_node_was_watched() {
     let mut unwatched = of_run(&[], |_| ());
     unwatched.run.as_mut().unwrap().test.notes.push(Note::new(NoteKind::NodesNotWatched, RunEnd::UNWATCHED));
-    assert_eq!(unwatched.results().checks["crashes"].unchecked(), Some(RunEnd::UNWATCHED));
+    assert_eq!(unwatched.results().checks["crashes"].unchecked.as_deref(), Some(RunEnd::UNWATCHED));
     assert!(unwatched.results().notes.is_empty());
-    assert_eq!(of_run(&[], |_| ()).results().checks["crashes"].unchecked(), None);
+    assert_eq!(of_run(&[], |_| ()).results().checks["crashes"].unchecked.as_deref(), None);
 }
 
 #[test]

@@ -18,7 +18,6 @@ use growler_results::verdict::{Limitation, Verdict};
 use growler_results::{Results, RunFolder, TestFile};
 use growler_workloads::audit::{Attribution, Evidence, Guarantee, attribute};
 
-use crate::compat;
 use crate::spec::API;
 
 pub(super) struct Outcome {
@@ -69,7 +68,7 @@ impl Outcome {
 
         let results: &Results = self.results.insert(read_results(run)?);
         let is_violation = self.run.verdict == Some(Verdict::Violation);
-        let mut found: Vec<_> = results.checks.keys().flat_map(|check| results.findings_of(check)).collect();
+        let mut found: Vec<_> = results.findings_of_all_checks().cloned().collect();
         found.retain(|finding| {
             is_violation || finding.passes_baseline() || finding.name() == ATTRIBUTE_NOT_REMOVED
         });
@@ -93,7 +92,7 @@ impl Outcome {
 
     /// The run's note on the races that did not take place, if it has one.
     pub(super) fn missing_races(&self) -> Option<String> {
-        let mut notes = self.results.iter().flat_map(|results| &results.typed_notes);
+        let mut notes = self.results.iter().flat_map(|results| &results.notes);
         notes.find(|note| note.kind == NoteKind::MissingRaces).map(ToString::to_string)
     }
 
@@ -160,7 +159,7 @@ fn read_results(run: &Path) -> anyhow::Result<Results> {
 }
 
 fn limitation(results: &Results) -> Option<Limitation> {
-    results.limitation.or_else(|| compat::limitation(results)).filter(|_| results.verdict == Verdict::Usage)
+    results.limitation.filter(|_| results.verdict == Verdict::Usage)
 }
 
 /// What the progress lines call a run that a limitation kept from starting its load.

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use growler_checker::history::pair;
 use growler_results::exchanges::{self, ExchangesFile};
-use growler_results::files::end_file::EndFile;
+use growler_results::files::stored::end::EndFile;
 use growler_results::files::recording::Recording;
 use growler_results::judge::Judgement;
 use growler_results::run::RunError;

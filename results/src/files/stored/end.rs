@@ -1,10 +1,10 @@
-//! The form in which `test.json` stores a [`RunEnd`] and the sentences of the run's notes.
+//! The form in which `test.json` stores a [`RunEnd`] and the sentences of the run's notes, and what is inferred if it lacks them.
 
 use growler_checker::finding::{Note, NoteKind};
-use growler_checker::verdict::NOT_TESTED;
+use growler_checker::verdict::{NOT_TESTED, Validity};
 use serde::{Deserialize, Serialize};
 
-use crate::verdict::{Coverage, Crash, Reason, RecoveryMiss, RunEnd, Verdict};
+use crate::verdict::{Coverage, Crash, Reason, RecoveryMiss, Results, RunEnd, Verdict};
 
 /// How a run ended: everything that affects its verdict, other than the results of the checks.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -73,6 +73,30 @@ impl From<EndFile> for RunEnd {
         reasons.extend(file.environment.into_iter().map(Reason::environment));
         reasons.extend(file.told.into_iter().map(|(verdict, why)| Reason::after_load(verdict, why)));
         Self { coverage, not_recovered, crashed, reasons }
+    }
+}
+
+impl Results {
+    /// Reconstructs how the run ended, if its `test.json` has no `end`. It carries over the
+    /// sensitivity, and with their reasons the verdicts that checking the history cannot reproduce: all but `pass`, `unknown`,
+    /// and a violation that is not about recovery or crashes.
+    pub(crate) fn inferred_end(&self) -> RunEnd {
+        let befell = |name: &str| self.checks.get(name).is_some_and(|c| c.valid == Validity::Invalid);
+        let stays = |verdict: &Verdict| match verdict {
+            Verdict::Pass | Verdict::Unknown => false,
+            Verdict::Violation => befell("recovery") || befell("crashes"),
+            _ => true,
+        };
+        let before = [self.verdict].into_iter().chain(self.also.iter().copied()).filter(stays);
+        let sentence = |verdict| {
+            format!(
+                "the verdict recorded at the end of the run was {verdict}: {}",
+                self.reason_texts().join("; ")
+            )
+        };
+        let verdicts = before.map(|verdict| Reason::after_load(verdict, sentence(verdict))).collect();
+        let coverage = Coverage { sensitivity: self.sensitivity_details.clone(), ..Coverage::default() };
+        RunEnd { coverage, reasons: verdicts, ..RunEnd::default() }
     }
 }
 
