@@ -34,7 +34,6 @@ mod lifetimes;
 mod merge;
 pub mod modelled;
 pub(crate) mod mutants;
-pub mod online;
 mod precheck;
 pub(crate) mod register;
 mod register_check;

@@ -43,7 +43,6 @@ mod graph;
 mod inference;
 mod losses;
 mod observations;
-pub mod online;
 mod phenomena;
 mod sensitivity;
 pub(crate) mod sequential;

@@ -5,7 +5,6 @@
 
 mod blind;
 mod minimal;
-mod online;
 mod oracle;
 mod store;
 

@@ -4,4 +4,3 @@ mod agreement;
 mod anomalies;
 mod certificates;
 mod names;
-mod online;

@@ -34,7 +34,6 @@ mod opaque;
 mod repair;
 mod sweep_state;
 mod tasks;
-pub(crate) mod window;
 mod zones;
 
 use absence::SweepResult;

@@ -135,9 +135,7 @@ impl Analyzer<'_> {
             cycles.extend(self.component(&Component::new(parsed, versions, nodes, edges), budget));
         }
         self.ambiguities();
-        if let Versions::Registers(registers) = versions
-            && parsed.past.until.is_none()
-        {
+        if let Versions::Registers(registers) = versions {
             self.blind_writes(registers, &happened, &cycles, components.is_empty(), budget);
             self.null_reads(registers, &happened, &edges, data);
         }

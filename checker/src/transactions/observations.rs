@@ -89,27 +89,10 @@ impl Read {
     }
 }
 
-/// A summary of the transactions that the online check has dropped from the start of a history.
-#[derive(Debug, Clone, Copy, Default)]
-pub(crate) struct DroppedPrefix {
-    /// The event before which all dropped determinate transactions had completed. `None` if nothing can have been
-    /// dropped.
-    pub(crate) until: Option<usize>,
-    /// The number of their writes.
-    pub(crate) writes: usize,
-    /// Whether some are indeterminate, and so may still commit.
-    pub(crate) open: bool,
-    /// Whether one wrote null to a register.
-    pub(crate) emptied: bool,
-    /// Whether the run continues, so that a pending transaction may still fail.
-    pub(crate) goes_on: bool,
-}
-
 /// The reads and writes of a history.
 #[derive(Clone)]
 pub(crate) struct ParsedHistory<'h> {
     pub(crate) objects: Objects,
-    pub(crate) past: DroppedPrefix,
     pub(crate) operations: &'h [Operation<'h>],
     /// The keys, in order of first use.
     pub(crate) keys: Vec<Atom>,
@@ -140,23 +123,14 @@ pub(crate) struct ParsedHistory<'h> {
 impl<'h> ParsedHistory<'h> {
     /// Parses all operations, in linear time. Fails at the first that is not a transaction on these objects.
     pub(crate) fn new(objects: Objects, operations: &'h [Operation<'h>]) -> Result<Self, VocabularyError> {
-        Self::after(DroppedPrefix::default(), objects, operations)
-    }
-
-    /// Like `new`, for a history whose first transactions the online check has dropped. `past` summarizes those.
-    pub(crate) fn after(
-        past: DroppedPrefix,
-        objects: Objects,
-        operations: &'h [Operation<'h>],
-    ) -> Result<Self, VocabularyError> {
-        let mut parsed = Self::with(past, objects, operations, FxHashSet::default())?;
+        let mut parsed = Self::with(objects, operations, FxHashSet::default())?;
         // The condition of a committed transaction may prove that another one committed.
         for _ in 0..LINKS {
             let held = if parsed.asks { parsed.observed() } else { FxHashSet::default() };
             if held.is_subset(&parsed.held) {
                 break;
             }
-            parsed = Self::with(past, objects, operations, held)?;
+            parsed = Self::with(objects, operations, held)?;
         }
         Ok(parsed)
     }
@@ -172,11 +146,7 @@ impl<'h> ParsedHistory<'h> {
                 .writer(key, value)
                 .filter(|write| !repeated.contains(write))
                 .map(|write| self.writes[write as usize].by);
-            observed.extend(by.filter(|&by| {
-                let operation = self.operation(by);
-                let is_open = self.past.goes_on && operation.completion.is_none();
-                operation.outcome() == Outcome::Info && !is_open
-            }));
+            observed.extend(by.filter(|&by| self.operation(by).outcome() == Outcome::Info));
         };
         for read in &self.reads {
             if self.objects == Objects::Registers {
@@ -193,14 +163,12 @@ impl<'h> ParsedHistory<'h> {
     }
 
     fn with(
-        past: DroppedPrefix,
         objects: Objects,
         operations: &'h [Operation<'h>],
         held: FxHashSet<u32>,
     ) -> Result<Self, VocabularyError> {
         let mut parsed = Self {
             objects,
-            past,
             operations,
             keys: Vec::new(),
             writes: Vec::with_capacity(operations.len()),
@@ -239,7 +207,7 @@ impl<'h> ParsedHistory<'h> {
         if self.partial.is_empty() {
             return None;
         }
-        let mut appended = vec![SPARE + 2 * self.past.writes; self.keys.len()];
+        let mut appended = vec![SPARE; self.keys.len()];
         self.writes.iter().for_each(|write| appended[write.key as usize] += 2);
         self.reads.iter().find(|read| read.skipped > 0 && read.length() > appended[read.key as usize])
     }

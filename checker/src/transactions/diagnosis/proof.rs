@@ -98,8 +98,7 @@ impl Prover<'_> {
                     write: self.write(write),
                     first: sighting(earlier, first),
                     second: sighting(read, position),
-                    persists: !parsed.past.goes_on
-                        && self.versions.is_clear(parsed.writes[write as usize].key),
+                    persists: self.versions.is_clear(parsed.writes[write as usize].key),
                 }
             }
             DirectAnomaly::Aborted { read, write } => {

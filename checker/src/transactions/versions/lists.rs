@@ -127,9 +127,6 @@ impl Lists {
         if longest == NONE {
             return;
         }
-        // In an online check, elements without a known writer may come from dropped transactions. They are not phantoms
-        // as long as no element that was certainly appended later precedes them.
-        let mut is_past = parsed.past.until.is_some();
         for position in 0..parsed.reads[longest as usize].length() as u32 {
             let read = self.shown_by(key, position);
             if read == NONE {
@@ -138,7 +135,6 @@ impl Lists {
             }
             let write = parsed.writer(key, parsed.element(&parsed.reads[read as usize], position));
             match write {
-                None if is_past => {}
                 None => odd.push(DirectAnomaly::Phantom { read, position }),
                 Some(write) if self.repeated.contains(&key) => self.positions[write as usize] = position,
                 Some(write) if self.positions[write as usize] != NONE => {
@@ -149,7 +145,6 @@ impl Lists {
                 Some(write) => {
                     self.positions[write as usize] = position;
                     let writer = parsed.operation(parsed.writes[write as usize].by);
-                    is_past &= parsed.past.open || parsed.past.until.is_some_and(|until| writer.call < until);
                     if writer.outcome() == Outcome::Fail {
                         odd.push(DirectAnomaly::Aborted { read, write });
                     }
@@ -303,7 +298,7 @@ impl Lists {
             if write != NONE {
                 return Some(write);
             }
-            if skipped == SKIPPED || parsed.past.until.is_some() || self.gaps.contains(&key) {
+            if skipped == SKIPPED || self.gaps.contains(&key) {
                 return None;
             }
         }

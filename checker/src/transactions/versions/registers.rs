@@ -37,7 +37,7 @@ impl Registers {
         let mut registers = Self {
             next: vec![NONE; writes],
             shown: Vec::with_capacity(parsed.reads.len()),
-            emptied: vec![parsed.past.emptied; keys],
+            emptied: vec![false; keys],
             unclear: vec![false; keys],
             forked: false,
         };
@@ -64,9 +64,7 @@ impl Registers {
             return NONE;
         }
         let Some(write) = parsed.writer(read.key, read.seen) else {
-            if parsed.past.until.is_none() {
-                odd.push(DirectAnomaly::Phantom { read: at, position: 0 });
-            }
+            odd.push(DirectAnomaly::Phantom { read: at, position: 0 });
             return NONE;
         };
         let found = &parsed.writes[write as usize];
