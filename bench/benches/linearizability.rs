@@ -200,7 +200,7 @@ fn measure_certificate(group: &mut BenchmarkGroup<'_, WallTime>, id: &str, plan:
                     .validate(&History::new(events).expect("a history"))
                     .expect("the history is one of a register");
                 let validated = now();
-                let result = check.check(events, &Budget::default());
+                let result = growler_bench::checks::run(&check, events);
                 spent += (now() - validated).saturating_sub(validated - began);
                 assert_eq!(result.valid, Validity::Invalid, "{id}");
             }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use growler_bench::checks::{Bounds, Case, measure};
 use growler_bench::simulation_replicas::{Replicas, Versions};
 use growler_checker::history::{Event, EventType, Key, Process};
-use growler_checker::provenance::Provenance;
+use growler_checker::{checks_for, default_promise};
 use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
 use serde_json::{Value, json};
@@ -18,8 +18,9 @@ const BOUNDS: Bounds =
     Bounds { must: Duration::from_millis(250), aim: Some(Duration::from_millis(100)), ..Bounds::USUAL };
 
 fn case(about: &'static str, model: &'static str, events: impl Fn(u32) -> Vec<Event> + 'static) -> Case {
-    let check = Provenance::of(model).expect("a model");
-    Case { about, events: Box::new(events), checks: vec![Box::new(check)] }
+    let mut checks = checks_for(model, default_promise(model)).expect("a model");
+    checks.retain(|check| check.name() == "provenance");
+    Case { about, events: Box::new(events), checks }
 }
 
 /// Sets of elements that only grow, added by some clients and read by others.

@@ -14,8 +14,9 @@ use std::time::Duration;
 
 use criterion::measurement::WallTime;
 use criterion::{BenchmarkGroup, Criterion};
-use growler_checker::history::Event;
-use growler_checker::verdict::{Budget, Check};
+use growler_checker::history::{Event, History};
+use growler_checker::verdict::interim::Interim;
+use growler_checker::verdict::{Budget, Check, Report};
 
 use crate::memory::{forget_peak, processor_time, resident};
 use crate::report::{self, megabytes, time};
@@ -153,6 +154,19 @@ pub fn measure_growth(section: &str, case: &Case, lengths: &[u32]) {
     }
 }
 
+/// The work that is measured: pairing the events, checking them, and putting the findings into words.
+///
+/// # Panics
+///
+/// If the events are not a well-formed history.
+#[must_use]
+pub fn run(check: &dyn Check, events: &[Event]) -> Report {
+    let history = History::new(events).expect("the events are a history");
+    let mut report = check.check(&history, &Budget::default(), &Interim::default());
+    report.explain(&history);
+    report
+}
+
 /// What one check takes of the memory, in this process.
 fn take_memory(cases: &[(Bounds, &Case)], which: &str) -> Option<Memory> {
     let mut numbers = which.split(' ').map(|number| number.parse::<usize>().ok());
@@ -162,7 +176,7 @@ fn take_memory(cases: &[(Bounds, &Case)], which: &str) -> Option<Memory> {
     let events = (case.events)(bounds.operations);
     forget_peak().ok()?;
     let held = resident().ok()?.now;
-    std::hint::black_box(check.check(&events, &Budget::default()));
+    std::hint::black_box(run(&**check, &events));
     let peak = resident().ok()?.peak;
     Some(Memory { input_bytes: held.saturating_sub(before), beside_bytes: peak.saturating_sub(held) })
 }
@@ -207,7 +221,7 @@ impl Meter {
         let mut spent = Duration::ZERO;
         for _ in 0..passes {
             let began = now();
-            let result = check.check(events, &Budget::default());
+            let result = run(check, events);
             spent += now() - began;
             *self.verdict.borrow_mut() = format!("{:?}", result.valid).to_lowercase();
         }

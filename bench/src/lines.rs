@@ -106,9 +106,8 @@ mod tests {
         };
         for seed in 0..20 {
             let mut history = plan.run(seed);
-            let check = |history: &History| {
-                Linearizable::cas_register().check(&events(history), &Budget::default()).valid
-            };
+            let check =
+                |history: &History| crate::checks::run(&Linearizable::cas_register(), &events(history)).valid;
             assert_eq!(check(&history), Validity::Valid, "seed {seed}");
             if history.stale_read(0.6).is_some() {
                 assert_eq!(check(&history), Validity::Invalid, "seed {seed}");

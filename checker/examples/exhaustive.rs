@@ -15,6 +15,8 @@
 mod oracle;
 #[path = "options/reader.rs"]
 mod reader;
+#[path = "../tests/support.rs"]
+mod support;
 
 use std::process::ExitCode;
 use std::sync::atomic::{AtomicU64, Ordering};

@@ -24,6 +24,8 @@
 mod oracle;
 #[path = "options/reader.rs"]
 mod reader;
+#[path = "../tests/support.rs"]
+mod support;
 
 use std::process::ExitCode;
 

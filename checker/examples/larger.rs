@@ -11,6 +11,8 @@
 
 #[path = "../tests/oracle/mod.rs"]
 mod oracle;
+#[path = "../tests/support.rs"]
+mod support;
 
 use std::process::ExitCode;
 

@@ -36,7 +36,7 @@ use crate::linearizability::modelled::VocabularyError;
 use crate::linearizability::{HistoryError, InputError};
 use crate::model::descriptor::{Descriptor, Function};
 use crate::model::{built_in, descriptor_of};
-use crate::verdict::{CheckResult, Report, Usage, Validity};
+use crate::verdict::{Report, Usage, Validity};
 
 /// Checks that every operation has a function and values that this model defines, under any consistency model.
 /// The operations of a custom model are left to its check, whose result is unknown if it rejects one.
@@ -70,13 +70,7 @@ pub fn event_of(error: &HistoryError) -> Option<u64> {
 
 /// Adds the operation counts to the result of the named check. A valid result becomes unknown if an operation is not understood.
 /// Otherwise it gains its blind spots, or the reason why the check could not have failed.
-pub fn account(check: &str, model: &str, history: &History<'_>, result: &mut CheckResult) {
-    let mut report = Report::from(result.clone());
-    account_for(check, model, history, &mut report);
-    *result = report.view();
-}
-
-pub(crate) fn account_for(name: &str, model: &str, history: &History<'_>, result: &mut Report) {
+pub fn account(name: &str, model: &str, history: &History<'_>, result: &mut Report) {
     let check = checks::find(name);
     let descriptor = descriptor_of(model);
     let (Usage { examined, context }, ignored) = count(check, descriptor, history, result.usage);

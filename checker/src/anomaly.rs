@@ -14,9 +14,6 @@ use descriptor::{Descriptor, Severity, families, members};
 pub use instance::{Anomaly, Dependency, DependencyKind, Dropped, Facet, Precedence};
 use serde::Serialize;
 
-#[allow(deprecated)]
-pub use crate::compat::Kind;
-
 families!(linearizability, grants, service, bank, eventual, isolation, log);
 
 /// One kind of anomaly, as `growler list anomalies` shows it.

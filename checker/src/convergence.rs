@@ -60,9 +60,6 @@ mod write_order;
 use crate::history::Outcome;
 use crate::history::version_index::{Action, Entry, Moment, OpId, VersionIndex};
 
-#[allow(deprecated)]
-pub use crate::compat::order;
-
 impl Entry<'_> {
     /// Whether the operation is a write or a delete that did not fail.
     fn may_write(&self) -> bool {

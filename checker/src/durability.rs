@@ -30,7 +30,8 @@ use crate::promise::constrains_final_state;
 use crate::transactions::Objects;
 use crate::verdict::collector::Findings;
 
-use crate::verdict::{Budget, Check, Report, Usage, judge_by_examining};
+use crate::verdict::interim::Interim;
+use crate::verdict::{Budget, Check, Report, Usage};
 
 /// When a run's final reads began, and how long it repeated the stale ones.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -179,9 +180,7 @@ impl Check for Durability {
         "durability"
     }
 
-    judge_by_examining!();
-
-    fn examine(&self, history: &History<'_>, _budget: &Budget) -> Report {
+    fn check(&self, history: &History<'_>, _budget: &Budget, _: &Interim<'_>) -> Report {
         let operations = history.operations();
         let quiet = QuietPeriods::new(history.events(), SETTLE);
         let mut findings = Findings::unmerged();

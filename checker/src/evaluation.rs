@@ -32,7 +32,7 @@ use responses::Responses;
 pub use vacuity::Vacuity;
 
 use crate::accounting::final_coverage::FinalCoverage;
-use crate::accounting::{account_for, impossible_values};
+use crate::accounting::{account, impossible_values};
 use crate::anomaly::admits;
 use crate::collections::collect_tree::CollectTree;
 use crate::finding::{Finding, Note, Verification};
@@ -316,7 +316,7 @@ impl Plan {
         let Finished { mut report, cases, features, summands, .. } =
             guarded(&mut defects, &format!("the check {name}"), || {
                 let mut outcome = self.examine(histories, check, budget, progress);
-                account_for(name, &self.model, understood, &mut outcome.report);
+                account(name, &self.model, understood, &mut outcome.report);
                 outcome
             })
             .unwrap_or_else(|| Report::undecided("it did not finish").into());
@@ -365,8 +365,11 @@ impl Plan {
     ) -> Report {
         // Fewer reads can make a search much harder, and the violation is already known.
         let steps = shrinking_steps(0, part.operations().len(), StepCost::Computation);
-        let mut report =
-            check.examine(part, &Budget { steps: budget.steps.min(RECHECK_FACTOR * steps), ..*budget });
+        let mut report = check.check(
+            part,
+            &Budget { steps: budget.steps.min(RECHECK_FACTOR * steps), ..*budget },
+            &Interim::default(),
+        );
         for finding in &mut report.findings {
             check.name().clone_into(&mut finding.check);
         }
@@ -390,7 +393,7 @@ impl Plan {
             progress.refuted(check.name(), &|| self.interim_report(histories, check.name(), findings));
         };
         let interim = Interim::new(&publish);
-        let report = check.examine_with(histories.checked, budget, &interim);
+        let report = check.check(histories.checked, budget, &interim);
 
         Finished {
             cases: interim.cases.into_inner(),

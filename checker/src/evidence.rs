@@ -15,11 +15,6 @@ pub mod order;
 pub mod provenance;
 mod register_semantics;
 
-pub use certificate as counterexample;
-
-/// Why a counterexample is not confirmed.
-pub type CounterexampleError = certificate::CertificateFault;
-
 use serde_json::Value;
 
 use crate::history::{Operation, Outcome};

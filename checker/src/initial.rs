@@ -6,7 +6,7 @@
 //! history.
 
 mod inference;
-pub(crate) mod registers;
+mod registers;
 
 pub use inference::held_at_first;
 use serde_json::Value;
@@ -33,7 +33,7 @@ pub struct Begun {
     /// The key of each initial operation.
     keys: Vec<Option<Key>>,
     /// The initial values, if they were swapped with null instead: see [`mod@registers`].
-    pub(crate) swapped: Option<Value>,
+    swapped: Option<Value>,
 }
 
 /// Why an initial value is rejected.
@@ -112,7 +112,7 @@ impl Begun {
     }
 
     /// Maps an event index of the extended history back to the original history. None for a prepended event.
-    pub(crate) fn own(&self, index: u64) -> Option<u64> {
+    fn own(&self, index: u64) -> Option<u64> {
         index.checked_sub(self.shift).filter(|&index| index >= self.first)
     }
 
@@ -135,7 +135,7 @@ impl Begun {
 
     /// Maps the indexes in an anomaly back to the original history, and drops those of initial operations. Its
     /// `dependencies` need no change: the models that have them get no initial operations.
-    pub(crate) fn renumber(&self, found: &mut Anomaly) {
+    fn renumber(&self, found: &mut Anomaly) {
         let own = |index| self.own(index);
         let only_own = |indexes: &mut Vec<u64>| *indexes = indexes.iter().filter_map(|&at| own(at)).collect();
         only_own(&mut found.ops);
@@ -190,18 +190,23 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::history::HistoryBuilder;
+    use crate::history::{History, HistoryBuilder};
     use crate::promise::checks_for;
+    use crate::verdict::interim::Interim;
     use crate::verdict::{Budget, Validity};
 
-    /// Checks a history with this initial value.
-    fn judged(model: &str, initial: &Value, history: &HistoryBuilder) -> (Validity, Vec<Anomaly>) {
-        let begun = Begun::new(model, initial, &history.clone().events()).unwrap();
+    /// Checks a history with this initial value. Returns the worst result, and the main check's anomalies.
+    fn judged(model: &str, initial: &Value, events: &[Event]) -> (Validity, Vec<Anomaly>) {
+        let begun = Begun::new(model, initial, events).unwrap();
+        let history = History::new(&begun.events).unwrap();
         let checks = checks_for(model, "linearizable").unwrap();
-        let mut answers = checks.iter().map(|check| check.check(&begun.events, &Budget::default()));
-        let (valid, mut found) = answers.next().map(|answer| (answer.valid, answer.anomalies)).unwrap();
-        begun.restore(&mut found);
-        (answers.fold(valid, |valid, answer| valid.max(answer.valid)), found)
+        let mut reports =
+            checks.iter().map(|check| check.check(&history, &Budget::default(), &Interim::default()));
+        let mut main = reports.next().unwrap();
+        begun.restore_report(&mut main);
+        main.explain(&History::new(events).unwrap());
+        let found = main.findings.into_iter().map(|finding| finding.anomaly).collect();
+        (reports.fold(main.valid, |valid, report| valid.max(report.valid)), found)
     }
 
     #[test]
@@ -228,8 +233,9 @@ mod tests {
                 history().invoke(0, "txn", txn).ok(0, json!([["r", 0, 4]])),
             ),
         ] {
-            assert_eq!(judged(model, &right, &history).0, Validity::Valid, "{model}");
-            let (valid, found) = judged(model, &wrong, &history);
+            let events = history.events();
+            assert_eq!(judged(model, &right, &events).0, Validity::Valid, "{model}");
+            let (valid, found) = judged(model, &wrong, &events);
             assert_eq!(valid, Validity::Invalid, "{model}");
             assert!(found.iter().all(|found| found.ops == [0]), "{model}: its own indexes: {found:?}");
         }
@@ -239,10 +245,7 @@ mod tests {
     fn sentences_name_the_historys_own_events() {
         let mut events = HistoryBuilder::new().write(0, 5).read(1, 4).events();
         events.iter_mut().for_each(|event| event.time = 0);
-        let begun = Begun::new("register", &json!(4), &events).unwrap();
-        let check = &checks_for("register", "linearizable").unwrap()[0];
-        let mut found = check.check(&begun.events, &Budget::default()).anomalies;
-        begun.restore(&mut found);
+        let (_, found) = judged("register", &json!(4), &events);
         let text = &found[0].explanation;
         assert!(text.contains("(events 2 to 3)") && text.contains("(initial state)"), "{text}");
     }

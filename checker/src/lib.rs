@@ -13,7 +13,7 @@
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 //!
-//! [`evaluate`] takes a [`history`], a data [`model`] and a [`consistency_model`]; by default it infers both models. Each
+//! [`evaluate`] takes a [`history`], a data [`model`] and a [consistency model](promise); by default it infers both models. Each
 //! [`finding`] names an [`anomaly`]. To check a data model of your own, see [`linearizability::modelled`].
 //!
 //! This crate is pure. It does no I/O, reads no clock and spawns only scoped threads whose results do not depend on
@@ -26,7 +26,6 @@ pub mod accounting;
 pub mod anomaly;
 pub mod api;
 pub mod collections;
-mod compat;
 pub mod convergence;
 pub mod durability;
 pub mod dynamodb;
@@ -47,5 +46,4 @@ pub mod verdict;
 
 pub use evaluation::{Evaluation, EvaluationError, Options, Vacuity, evaluate};
 pub use model::infer_model;
-pub use promise as consistency_model;
 pub use promise::{checks_for, default_promise, validate};

@@ -53,7 +53,7 @@ use crate::collections::parallel::in_parallel;
 use crate::history::{History, Key, PairError};
 use crate::sensitivity::{Sensitivity, SensitivityPlan};
 use crate::verdict::interim::Interim;
-use crate::verdict::{Budget, Check, Report, judge_by_examining};
+use crate::verdict::{Budget, Check, Report};
 
 /// Checks that every item is linearizable under the model `register` or `cas-register`. Its name in verdicts is
 /// `linearizable`. Eventually consistent reads are skipped.
@@ -136,9 +136,7 @@ impl Check for Linearizable {
         "linearizable"
     }
 
-    judge_by_examining!(with_interim);
-
-    fn examine_with(&self, history: &History<'_>, budget: &Budget, interim: &Interim<'_>) -> Report {
+    fn check(&self, history: &History<'_>, budget: &Budget, interim: &Interim<'_>) -> Report {
         match self.objects(history) {
             Ok(objects) => {
                 let all = entries_of(&objects);

@@ -6,8 +6,6 @@
 
 use std::time::Duration;
 
-pub use PromiseError as ConsistencyModelError;
-pub use default_promise as default_consistency_model;
 use serde::Serialize;
 
 use crate::convergence::availability::{Availability, Floor};

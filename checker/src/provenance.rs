@@ -42,7 +42,8 @@ use crate::provenance::causes::counter::naming::{Namer, Rule, WrongSum};
 use crate::provenance::causes::strings::{By, Texts};
 use crate::provenance::causes::sums::Sums;
 use crate::provenance::causes::{Cause, counter, invoked_at};
-use crate::verdict::{self, Budget, Check, judge_by_examining};
+use crate::verdict::interim::Interim;
+use crate::verdict::{self, Budget, Check};
 
 /// Checks that every observed value was written. Its name in verdicts is `provenance`.
 #[derive(Debug, Clone)]
@@ -90,9 +91,7 @@ impl Check for Provenance {
         "provenance"
     }
 
-    judge_by_examining!();
-
-    fn examine(&self, history: &History<'_>, _budget: &Budget) -> verdict::Report {
+    fn check(&self, history: &History<'_>, _budget: &Budget, _: &Interim<'_>) -> verdict::Report {
         match self.kind {
             ObjectKind::Bank => balances::examine(history.operations(), self.initial.as_ref()),
             _ => self.trace(history.operations()).finish(),

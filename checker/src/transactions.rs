@@ -58,7 +58,7 @@ use crate::history::History;
 use crate::linearizability::HistoryError;
 use crate::sensitivity::{Sensitivity, SensitivityPlan};
 use crate::verdict::interim::Interim;
-use crate::verdict::{Budget, Check, Report, judge_by_examining};
+use crate::verdict::{Budget, Check, Report};
 
 /// The name of the check.
 pub(crate) const CHECK: &str = "isolation";
@@ -100,9 +100,7 @@ impl Check for Isolation {
         CHECK
     }
 
-    judge_by_examining!(with_interim);
-
-    fn examine_with(&self, history: &History<'_>, budget: &Budget, interim: &Interim<'_>) -> Report {
+    fn check(&self, history: &History<'_>, budget: &Budget, interim: &Interim<'_>) -> Report {
         match ParsedHistory::new(self.objects, history.operations()) {
             Ok(parsed) => diagnosis::examine(self.level, parsed, budget, interim),
             Err(error) => Report::undecided(error.to_string()),

@@ -1,7 +1,7 @@
 //! The results of checks, and how they combine.
 //!
-//! A check is a pure function of a history and a budget ([`Check`]). Its result ([`CheckResult`]) is valid, invalid or
-//! unknown. An invalid one carries [`Anomaly`]s: each has a name, the operations that prove it, and an explanation.
+//! A check is a pure function of a history and a budget ([`Check`]). Its [`Report`] is valid, invalid or unknown. An
+//! invalid one carries findings: each has a name, the operations that prove it, and an explanation.
 
 mod annotations;
 pub mod cases;
@@ -21,6 +21,7 @@ use std::collections::BTreeMap;
 
 pub use annotations::NOT_TESTED;
 pub use facets::{Facets, Share};
+use interim::Interim;
 pub use reach::Reach;
 pub use report::Report;
 pub(crate) use report::Usage;
@@ -125,34 +126,12 @@ pub trait Check: Send + Sync {
     /// The name under `checks` in `results.json`, for instance `linearizable`.
     fn name(&self) -> &'static str;
 
-    /// Checks a history. Pure: the same events and budget give the same result, byte for byte.
-    fn judge(&self, history: &History<'_>, budget: &Budget) -> CheckResult;
-
-    /// Checks a history like `judge`, but returns the result as data, without explanations. Growler's own checks implement
-    /// this, and derive `judge` from it. The default converts the result of `judge`.
-    fn examine(&self, history: &History<'_>, budget: &Budget) -> Report {
-        self.judge(history, budget).into()
-    }
-
-    /// Like `examine`, but also passes findings to the `Interim` as they are made, for a caller that may stop waiting. A check
-    /// that keeps working after its first violation implements this. The default only calls `examine`.
-    fn examine_with(
-        &self,
-        history: &History<'_>,
-        budget: &Budget,
-        _interim: &interim::Interim<'_>,
-    ) -> Report {
-        self.examine(history, budget)
-    }
-
-    /// Checks raw events, and returns unknown if they are not a well-formed history. To run several checks, build one
-    /// [`History`] and call `judge` on each.
-    fn check(&self, events: &[Event], budget: &Budget) -> CheckResult {
-        match History::new(events) {
-            Ok(history) => self.judge(&history, budget),
-            Err(error) => CheckResult::undecided(error.to_string()),
-        }
-    }
+    /// Checks a history. Pure: the same history and budget give the same report. Its findings are not yet verified or put into
+    /// words: [`evaluate`](crate::evaluate) does that.
+    ///
+    /// A check that keeps working after its first violation also passes its findings to `interim` as it makes them, for a
+    /// caller that may stop waiting.
+    fn check(&self, history: &History<'_>, budget: &Budget, interim: &Interim<'_>) -> Report;
 
     /// Measures this check's sensitivity: for each kind of mutation (a simulated defect, such as a lost write), how many it
     /// detects when each is injected into its own copy of a valid history. Pure, like [`Check::check`]. `None` if the check
@@ -163,21 +142,8 @@ pub trait Check: Send + Sync {
     }
 }
 
-/// Implements [`Check::judge`] for a check that implements [`Check::examine`]. The trait cannot have defaults for both,
-/// since each would call the other. With `with_interim`, it implements both for a check that implements
-/// [`Check::examine_with`].
-macro_rules! judge_by_examining {
-    () => {
-        fn judge(&self, history: &History<'_>, budget: &Budget) -> $crate::verdict::CheckResult {
-            self.examine(history, budget).into_result(history)
-        }
-    };
-    (with_interim) => {
-        judge_by_examining!();
-
-        fn examine(&self, history: &History<'_>, budget: &Budget) -> $crate::verdict::Report {
-            self.examine_with(history, budget, &Default::default())
-        }
-    };
+/// What `check` makes of `events`, such as a mutated copy of a history. Unknown if they are not a well-formed history.
+pub(crate) fn validity_of(check: &dyn Check, events: &[Event], budget: &Budget) -> Validity {
+    let validity = |history| check.check(&history, budget, &Interim::default()).valid;
+    History::new(events).map_or(Validity::Unknown, validity)
 }
-pub(crate) use judge_by_examining;

@@ -13,6 +13,7 @@ use growler_checker::{Evaluation, Options, evaluate};
 use serde_json::{Value, json};
 
 use self::notation::{history, operation, sequential};
+use growler_checker::finding::Finding;
 
 const WARNINGS: [&str; 4] =
     ["invalid-request-accepted", "valid-request-rejected", "wrong-error-type", "wrong-response-shape"];
@@ -54,7 +55,7 @@ fn expect(steps: &[&str], expected: &str) {
     let events = sequential(steps);
     let [exact, region] =
         ["dynamodb-exact", "dynamodb-region"].map(|promise| evaluated(&events, "api", promise));
-    let shown = format!("{}\n{:#?}", steps.join("\n"), exact.checks());
+    let shown = format!("{}\n{:#?}", steps.join("\n"), exact.reports);
     assert_eq!(verdict(&exact), expected, "{shown}");
     let is_warning = WARNINGS.contains(&expected);
     let violations: Vec<_> = expected.split(' ').filter(|name| !WARNINGS.contains(name)).collect();

@@ -2,18 +2,22 @@
 
 use std::collections::BTreeMap;
 
+use growler_checker::finding::Finding;
 use growler_checker::history::{Consistency, Event, History, HistoryBuilder};
 use growler_checker::invariants::bank::Bank;
-use growler_checker::verdict::{Budget, Check, CheckResult, Validity};
+use growler_checker::verdict::interim::Interim;
+use growler_checker::verdict::{Budget, Check, Report, Validity};
 use serde_json::{Value, json};
 
-fn check(events: &[Event]) -> CheckResult {
+use crate::support::CheckEvents;
+
+fn check(events: &[Event]) -> Report {
     let initial = BTreeMap::from([("a".to_owned(), 10), ("b".to_owned(), 10)]);
-    Bank::new(initial).check(events, &Budget::default())
+    Bank::new(initial).report(events, &Budget::default())
 }
 
-fn kinds(result: &CheckResult) -> Vec<&str> {
-    result.anomalies.iter().map(|anomaly| anomaly.kind.as_str()).collect()
+fn kinds(result: &Report) -> Vec<&str> {
+    result.findings.iter().map(Finding::name).collect()
 }
 
 fn move_money(amount: i64) -> Value {
@@ -40,7 +44,7 @@ fn passes_a_bank_that_keeps_its_money() {
 fn a_total_that_no_transfer_explains_is_wrong() {
     let result = check(&HistoryBuilder::new().read(0, json!({"a": 10, "b": 9})).events());
     assert_eq!(kinds(&result), ["wrong-total"]);
-    assert_eq!(result.anomalies[0].ops, [0]);
+    assert_eq!(result.findings[0].anomaly.ops, [0]);
 }
 
 #[test]
@@ -54,10 +58,10 @@ fn a_total_that_is_off_by_an_open_transfer_is_torn() {
     assert_eq!(kinds(&check(&lasts.events())), ["wrong-total"], "it was never right again");
     let result = check(&during.read(1, json!({"a": 7, "b": 13})).events());
     assert_eq!(kinds(&result), ["torn-read"]);
-    assert_eq!(result.anomalies[0].ops, [2, 3]);
-    assert_eq!(result.anomalies[0].context, [0]);
+    assert_eq!(result.findings[0].anomaly.ops, [2, 3]);
+    assert_eq!(result.findings[0].anomaly.context, [0]);
     assert_eq!(
-        result.anomalies[0].explanation,
+        result.findings[0].anomaly.explanation,
         "Process 1 read a total of 17 (0.003 s to 0.004 s) instead of 20, and a later read had the right total, so this one \
          saw only part of a transfer. The difference fits this concurrent one, if it was debited but not credited, but others \
          may be the cause: process 0 transferred 3 from account a to account b (0.002 s to 0.005 s)."
@@ -85,9 +89,9 @@ fn a_total_that_is_wrong_for_good_is_money_made_or_lost() {
     let lost = end(json!({"a": 7, "b": 10}));
     let result = check(&lost);
     assert_eq!(kinds(&result), ["money-lost"]);
-    assert_eq!(result.anomalies[0].ops, [1, 4, 6]);
+    assert_eq!(result.findings[0].anomaly.ops, [1, 4, 6]);
     assert_eq!(
-        result.anomalies[0].explanation,
+        result.findings[0].anomaly.explanation,
         "The total was wrong from process 1's read (0.001 s to 0.002 s) on. \
          After the last transfer, process 1 read a total of 17 (0.004 s to 0.005 s) instead of 20, and every snapshot \
          agreed until process 1 read a total of 17 (0.006 s to 2.007 s). Transfers never change the total, so 3 was lost."
@@ -116,7 +120,7 @@ fn accounts_must_be_those_that_exist_with_whole_balances() {
     let empty = check(&read(&json!({"a": 20, "b": null}), "query"));
     assert_eq!(kinds(&empty), ["nil-balance"]);
     assert_eq!(
-        empty.anomalies[0].explanation,
+        empty.findings[0].anomaly.explanation,
         "Process 0 read nothing in account b (0.000 s to 0.001 s). That account exists, so it must have an integer balance."
     );
     assert_eq!(kinds(&check(&read(&json!({"a": 5, "b": 10, "c": 5}), "txn"))), ["unexpected-key"]);
@@ -133,7 +137,8 @@ fn reads_with_the_same_cause_are_one_finding() {
         .read(0, json!({"a": 2, "b": 2}))
         .events();
     let initial = BTreeMap::from([("a".to_owned(), 10), ("b".to_owned(), 10)]);
-    let report = Bank::new(initial).examine(&History::new(&events).unwrap(), &Budget::default());
+    let report =
+        Bank::new(initial).check(&History::new(&events).unwrap(), &Budget::default(), &Interim::default());
     let found: Vec<_> = report.findings.iter().map(|finding| (finding.name(), finding.count)).collect();
     assert_eq!(found, [("wrong-total", 2), ("negative-value", 2), ("wrong-total", 1)]);
     assert_eq!(report.stats["wrong-total"], json!(2));
@@ -148,9 +153,9 @@ fn without_first_balances_the_first_snapshot_sets_the_total() {
         .read(0, json!({"a": 7, "b": 13}))
         .read(0, json!({"a": 7, "b": 12}))
         .events();
-    let result = Bank::from_history().check(&events, &Budget::default());
+    let result = Bank::from_history().report(&events, &Budget::default());
     assert_eq!(kinds(&result), ["wrong-total"]);
-    assert_eq!(result.anomalies[0].ops, [2, 6]);
+    assert_eq!(result.findings[0].anomaly.ops, [2, 6]);
 }
 
 #[test]

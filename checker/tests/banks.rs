@@ -75,7 +75,7 @@ fn the_stats_and_notes_of_banks_add_up() {
         history = transfer(open_bank(history, bank).read(1, balances(10, 10)));
     }
     let evaluation = check(history, REAL_TIME);
-    assert_eq!(evaluation.checks()["bank"].stats["snapshots"], 3);
+    assert_eq!(evaluation.reports["bank"].stats["snapshots"], 3);
     let unread: Vec<_> = evaluation.notes().filter(|note| note.text.contains("no read follows")).collect();
     assert!(matches!(unread[..], [note] if note.text.ends_with(": 3")), "{unread:?}");
 }

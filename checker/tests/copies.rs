@@ -8,22 +8,25 @@ mod restores_oracle;
 use std::collections::BTreeSet;
 
 use growler_checker::accounting::account;
+use growler_checker::finding::Finding;
 use growler_checker::history::{Event, History};
-use growler_checker::verdict::{Budget, CheckResult};
+use growler_checker::verdict::{Budget, Report};
 use growler_checker::{anomaly, checks_for, default_promise};
 
-fn check(model: &str, events: &[Event]) -> CheckResult {
+use crate::support::{Anomalies, CheckEvents};
+
+fn check(model: &str, events: &[Event]) -> Report {
     let history = History::new(events).unwrap();
     let check = checks_for(model, default_promise(model)).unwrap().remove(0);
-    let mut result = check.judge(&history, &Budget::default());
+    let mut result = check.report(events, &Budget::default());
     account(check.name(), model, &history, &mut result);
-    assert!(result.anomalies.iter().all(|found| anomaly::find(&found.kind).is_some()));
+    assert!(result.anomalies().iter().all(|found| anomaly::find(&found.kind).is_some()));
     result
 }
 
 /// The names of the anomalies, sorted and separated by spaces.
-fn names(result: &CheckResult) -> String {
-    let names: BTreeSet<_> = result.anomalies.iter().map(|found| found.kind.as_str()).collect();
+fn names(result: &Report) -> String {
+    let names: BTreeSet<_> = result.findings.iter().map(Finding::name).collect();
     Vec::from_iter(names).join(" ")
 }
 

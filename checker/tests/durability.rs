@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use growler_checker::durability::{Durability, FinalPhase};
+use growler_checker::finding::Finding;
 use growler_checker::history::{Event, History};
 use growler_checker::verdict::{Budget, Check, Validity};
 use growler_checker::{Options, evaluate};
@@ -10,6 +11,8 @@ use itertools::Itertools;
 use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
 use serde_json::{Value, json};
+
+use crate::support::CheckEvents;
 
 const SECOND: u64 = 1_000_000_000;
 /// When the final reads begin, and when their deadline is.
@@ -64,9 +67,9 @@ impl Story {
             FinalPhase { from_ns: FINAL * SECOND, wait: Duration::from_secs(DEADLINE - FINAL), is_bound };
         let events = self.events();
         let check = Durability::of(model, promise, phase).unwrap();
-        let result = check.judge(&History::new(&events).unwrap(), &Budget::default());
+        let result = check.report(&events, &Budget::default());
         match result.valid {
-            Validity::Invalid => result.anomalies[0].kind.clone(),
+            Validity::Invalid => result.findings[0].anomaly.kind.clone(),
             Validity::Unknown => "unknown".to_owned(),
             Validity::Valid => "valid".to_owned(),
         }

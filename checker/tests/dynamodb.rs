@@ -17,6 +17,7 @@ use rand::{RngExt, SeedableRng};
 use serde_json::{Value, json};
 
 use crate::oracle_scale::sample;
+use crate::support::CheckEvents;
 
 const HISTORIES: u64 = 10_000;
 
@@ -118,7 +119,7 @@ fn a_stream_is_valid_exactly_if_it_is_an_execution_of_the_writes() {
         };
         let value = delivered.iter().enumerate().map(record).collect();
         ops.push(Op { f: "poll", value, outcome: EventType::Ok, start: 100, end: 101 });
-        let result = check.check(&events("s0", &ops), &Budget::default());
+        let result = check.report(&events("s0", &ops), &Budget::default());
         assert_eq!(
             result.valid,
             if is_valid { Validity::Valid } else { Validity::Invalid },
@@ -140,7 +141,7 @@ fn a_global_index_that_lags_at_the_deadline_is_a_violation_only_with_a_bound() {
             (event.via, event.consistency) =
                 (Some("gsi".into()), is_eventual.then_some(Consistency::Eventual));
         }
-        Indexes::new(false).check(&events, &Budget::default())
+        Indexes::new(false).report(&events, &Budget::default())
     };
     assert_eq!(check(json!([]), false, 1).valid, Validity::Invalid);
     let late = check(json!(["deadline"]), true, 1);
@@ -149,7 +150,7 @@ fn a_global_index_that_lags_at_the_deadline_is_a_violation_only_with_a_bound() {
     // What was never written is not late.
     assert_eq!(check(json!(["deadline"]), true, 3).valid, Validity::Invalid);
     // The run ended before the deadline.
-    assert_eq!(check(json!([]), true, 1).warnings().count(), 1);
+    assert_eq!(check(json!([]), true, 1).notes.len(), 1);
 }
 
 #[test]
@@ -219,7 +220,7 @@ fn a_local_index_is_valid_exactly_if_it_reflects_the_acknowledged_writes() {
         let read = Op { outcome: EventType::Ok, ..random_op(rng, "index-read", json!([page])) };
         let is_valid = possible.iter().any(|execution| may_show(key, &ops, execution, &read, entry));
         ops.push(read);
-        match Indexes::new(true).check(&events(key, &ops), &Budget::default()).valid {
+        match Indexes::new(true).report(&events(key, &ops), &Budget::default()).valid {
             // The table itself is not linearizable, which another check reports.
             _ if possible.is_empty() => continue,
             // Orders that follow only from a chain of inferences through a read of the table are not used.

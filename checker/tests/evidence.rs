@@ -14,6 +14,7 @@ use rand::{RngExt, SeedableRng};
 use serde_json::Value;
 
 use crate::oracle::simulation::Simulation;
+use crate::support::{Anomalies, CheckEvents};
 
 const RUN: Simulation = Simulation {
     keys: 40,
@@ -54,9 +55,9 @@ fn with_lies(simulation: &Simulation, seed: u64) -> Vec<Event> {
 /// The verdict on each certificate of a run with lies.
 fn verdicts(simulation: &Simulation, seed: u64) -> Vec<Result<(), CertificateFault>> {
     let events = with_lies(simulation, seed);
-    let result = Linearizable::cas_register().check(&events, &Budget::default());
-    assert!(result.anomalies.len() > 2, "{} anomalies", result.anomalies.len());
-    verify_all(&events, "cas-register", &result.anomalies)
+    let result = Linearizable::cas_register().report(&events, &Budget::default());
+    assert!(result.findings.len() > 2, "{} anomalies", result.findings.len());
+    verify_all(&events, "cas-register", &result.anomalies())
 }
 
 #[test]
@@ -149,8 +150,8 @@ fn a_certificate_of_strings_is_confirmed_however_many_appends_there_are() {
     history = history.invoke(100, "get", ()).ok(100, "0 1 2 3 ").invoke(100, "get", ()).ok(100, "0 1 ");
     let events = history.events();
     let check = checks_for("kv", "linearizable").unwrap().remove(0);
-    let result = check.check(&events, &Budget::default());
+    let result = check.report(&events, &Budget::default());
     // One stale read, and the first ten of the lost appends.
-    assert_eq!(verify_all(&events, "kv", &result.anomalies), vec![Ok(()); 11], "{result:?}");
+    assert_eq!(verify_all(&events, "kv", &result.anomalies()), vec![Ok(()); 11], "{result:?}");
     assert_eq!(result.stats["lost-write"], 56);
 }

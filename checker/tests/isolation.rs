@@ -12,6 +12,7 @@ use std::collections::BTreeMap;
 
 use growler_checker::checks_for;
 use growler_checker::evidence::dependencies;
+use growler_checker::finding::Finding;
 use growler_checker::history::{Event, EventType, HistoryBuilder, Names, Number, Process};
 use growler_checker::transactions::LEVELS;
 use growler_checker::verdict::{Budget, Validity};
@@ -21,6 +22,7 @@ use rand::{RngExt, SeedableRng};
 use serde_json::{Value, json};
 
 use crate::oracle_scale::{required, sample};
+use crate::support::{Anomalies, CheckEvents};
 
 /// How many histories of each model are in the full sample.
 const HISTORIES: u64 = 6_000;
@@ -163,7 +165,7 @@ impl Tally {
     /// Judges one history by both.
     fn compare(&mut self, model: &str, level: &str, events: &[Event]) {
         let expected = allows(level, &transactions(events));
-        let result = checks_for(model, level).unwrap()[0].check(events, &Budget::default());
+        let result = checks_for(model, level).unwrap()[0].report(events, &Budget::default());
         let mut wrong = match result.valid {
             Validity::Valid => (!expected).then(|| "missed".to_owned()),
             Validity::Invalid => expected.then(|| "a false alarm".to_owned()),
@@ -172,7 +174,7 @@ impl Tally {
         self.valid += u32::from(result.valid == Validity::Valid);
         self.unknown += u32::from(result.valid == Validity::Unknown);
         for (anomaly, verified) in
-            result.anomalies.iter().zip(dependencies::verify_all(events, model, &result.anomalies))
+            result.anomalies().iter().zip(dependencies::verify_all(events, model, &result.anomalies()))
         {
             if let Err(fault) = verified {
                 wrong = wrong.or(Some(format!("not confirmed, {fault}: {anomaly:?}")));
@@ -181,7 +183,7 @@ impl Tally {
         }
         if let Some(wrong) = wrong.filter(|_| self.wrong.len() < 6) {
             let told: Vec<&str> =
-                result.anomalies.iter().map(|anomaly| anomaly.explanation.as_str()).collect();
+                result.anomalies().iter().map(|anomaly| anomaly.explanation.as_str()).collect();
             let lines: Vec<String> =
                 events.iter().map(|event| serde_json::to_string(event).unwrap()).collect();
             self.wrong.push(format!("{level}: {wrong}\n{}\n{}\n", told.join("\n"), lines.join("\n")));
@@ -327,8 +329,8 @@ fn a_transaction_that_reads_its_own_append_before_it_is_made_is_found() {
     let txn = |first: Value, then: Value| json!([["r", "x", first], ["r", "x", then], ["append", "x", 1]]);
     let history = HistoryBuilder::new().invoke(0, "txn", txn(Value::Null, Value::Null));
     let events = history.ok(0, txn(json!([1]), json!([]))).events();
-    let result = checks_for("list-append", "read-committed").unwrap()[0].check(&events, &Budget::default());
-    assert_eq!(result.anomalies.iter().map(|anomaly| &*anomaly.kind).collect::<Vec<_>>(), ["future-read"]);
+    let result = checks_for("list-append", "read-committed").unwrap()[0].report(&events, &Budget::default());
+    assert_eq!(result.findings.iter().map(Finding::name).collect::<Vec<_>>(), ["future-read"]);
 }
 
 /// A server that makes up a length does not get that much memory.
@@ -336,6 +338,6 @@ fn a_transaction_that_reads_its_own_append_before_it_is_made_is_found() {
 fn a_list_that_is_said_to_be_endless_is_not_judged() {
     let steps = json!([["r", "x", {"length": 1_000_000_000, "last": [1]}]]);
     let events = HistoryBuilder::new().invoke(0, "txn", json!([["r", "x", null]])).ok(0, steps).events();
-    let result = checks_for("list-append", "serializable").unwrap()[0].check(&events, &Budget::default());
+    let result = checks_for("list-append", "serializable").unwrap()[0].report(&events, &Budget::default());
     assert_eq!(result.valid, Validity::Unknown);
 }

@@ -123,7 +123,7 @@ fn what_cannot_be_checked_does_not_pass() {
     ] {
         let evaluation = evaluated(&history.events());
         assert_eq!(evaluation.validity(), Validity::Unknown, "{reason}");
-        let unknown = &evaluation.checks()["log"].unknown;
+        let unknown = &evaluation.reports["log"].unknown;
         assert!(unknown[0].contains(reason), "{unknown:?}");
     }
     for history in [

@@ -32,6 +32,7 @@ mod simulated;
 #[path = "../../bench/src/simulation_replicas.rs"]
 #[allow(dead_code, unreachable_pub, reason = "the simulation is a module of another crate")]
 mod simulation;
+mod support;
 mod transfers;
 mod unordered_queue;
 mod verifier;

@@ -19,6 +19,7 @@ use rand::rngs::ChaCha8Rng;
 use serde_json::json;
 
 use crate::oracle_scale::{is_full_sample, sample};
+use crate::support::{Anomalies, CheckEvents};
 
 /// How many histories of each model are in the full sample.
 const HISTORIES: usize = 4_000;
@@ -45,7 +46,7 @@ fn agrees_on(model: &'static str, seed: u64, history_of: fn(&mut ChaCha8Rng, &st
         ops.iter_mut().for_each(|op| op.keeps_element |= dequeued.contains(&op.index));
         let all = u32::MAX;
         let expected = linearizable(model, &ops, all);
-        let result = check.check(&events, &Budget::default());
+        let result = check.report(&events, &Budget::default());
         let history = || serde_json::to_string(&events).unwrap();
         let expected = if expected { Validity::Valid } else { Validity::Invalid };
         assert_eq!(result.valid, expected, "{model}: {}", history());
@@ -54,9 +55,9 @@ fn agrees_on(model: &'static str, seed: u64, history_of: fn(&mut ChaCha8Rng, &st
             continue;
         }
         invalid += 1;
-        let kind = &result.anomalies[0].kind;
+        let kind = &result.findings[0].anomaly.kind;
         assert!(growler_checker::anomaly::admits("nonlinearizable", kind), "{kind}");
-        let verified = verify_all(&events, model, &result.anomalies);
+        let verified = verify_all(&events, model, &result.anomalies());
         assert!(verified.iter().all(Result::is_ok), "{model}: {verified:?} of {result:?}: {}", history());
         // Trying every weakening of a larger history is too slow for the long runs.
         if round >= HISTORIES && ops.len() > 6 {
@@ -64,7 +65,7 @@ fn agrees_on(model: &'static str, seed: u64, history_of: fn(&mut ChaCha8Rng, &st
         }
         // What was set aside after a finding stays weakened.
         let mut left = all;
-        for anomaly in &result.anomalies {
+        for anomaly in &result.anomalies() {
             let members: Vec<u32> = anomaly.ops.iter().map(|&index| places(&ops, index) & left).collect();
             assert!(!members.contains(&0), "{model}: {anomaly:?} rests on what was set aside: {}", history());
             let strong: u32 = members.iter().sum();
@@ -81,10 +82,10 @@ fn agrees_on(model: &'static str, seed: u64, history_of: fn(&mut ChaCha8Rng, &st
         assert!(
             linearizable(model, &ops, left),
             "{model}: {:?} are not all: {}",
-            result.anomalies,
+            result.anomalies(),
             history()
         );
-        several += u32::from(result.anomalies.len() > 1);
+        several += u32::from(result.findings.len() > 1);
     }
     let counts = format!("{valid} valid, {invalid} invalid, {several} with several findings");
     eprintln!("{model}: {counts}");
@@ -181,25 +182,25 @@ fn an_answer_is_wrong_about_one_thing_and_believed_in_the_rest() {
     // 1 is missing, and 9 was never there: who knows of the one must not miss the other.
     let events =
         new().invoke(0, "add", 1).ok(0, 1).invoke(0, "add", 2).ok(0, 2).read(1, json!([2, 9])).events();
-    let result = checks_for("set", "linearizable").unwrap()[0].check(&events, &Budget::default());
+    let result = checks_for("set", "linearizable").unwrap()[0].report(&events, &Budget::default());
     let mut found: Vec<_> =
-        result.anomalies.iter().map(|found| (&*found.kind, found.dropped[0].about.clone())).collect();
+        result.anomalies().iter().map(|found| (&*found.kind, found.dropped[0].about.clone())).collect();
     found.sort_by_key(|(kind, _)| *kind);
     assert_eq!(found, [("lost-write", vec![]), ("phantom-value", vec![json!(9)])]);
 
     // An old read of many elements is one finding.
     let added = (0..5).fold(new(), |history, element| history.invoke(0, "add", element).ok(0, element));
     let result = checks_for("set", "linearizable").unwrap()[0]
-        .check(&added.read(1, json!([])).events(), &Budget::default());
-    assert_eq!((result.anomalies.len(), result.anomalies[0].dropped[0].about.len()), (1, 5));
+        .report(&added.read(1, json!([])).events(), &Budget::default());
+    assert_eq!((result.findings.len(), result.findings[0].anomaly.dropped[0].about.len()), (1, 5));
 }
 
 #[test]
 fn a_violation_is_told_in_a_sentence() {
     let events = new().on("q").invoke(0, "enqueue", 7).ok(0, 7).invoke(1, "dequeue", ()).ok(1, ()).events();
-    let result = checks_for("queue", "linearizable").unwrap()[0].check(&events, &Budget::default());
+    let result = checks_for("queue", "linearizable").unwrap()[0].report(&events, &Budget::default());
     assert_eq!(
-        result.anomalies[0].explanation,
+        result.findings[0].anomaly.explanation,
         "Process 0 enqueued 7 (0.000 s to 0.001 s); process 1 found the queue empty (0.002 s to 0.003 s). \
          No dequeue ever returned 7, so it is lost."
     );
@@ -220,11 +221,11 @@ fn a_lost_element_among_many_unanswered_adds_is_found() {
     }
     let read = |shown: &[u64]| history.clone().invoke(9_999, "read", ()).ok(9_999, json!(shown)).events();
     let check = checks_for("set", "linearizable").unwrap().remove(0);
-    assert_eq!(check.check(&read(&shown), &Budget::default()).valid, Validity::Valid);
+    assert_eq!(check.report(&read(&shown), &Budget::default()).valid, Validity::Valid);
     shown.retain(|&element| element != 77);
-    let result = check.check(&read(&shown), &Budget::default());
+    let result = check.report(&read(&shown), &Budget::default());
     assert_eq!(result.valid, Validity::Invalid);
-    assert_eq!(result.anomalies[0].ops.len(), 2, "{:?}", result.anomalies);
+    assert_eq!(result.findings[0].anomaly.ops.len(), 2, "{:?}", result.anomalies());
 }
 
 #[test]
@@ -245,11 +246,11 @@ fn transactions_on_other_registers_are_other_objects() {
     let torn = json!([["r", "a3", 1], ["r", "b3", 2]]);
     let events =
         history.invoke(99, "txn", json!([["r", "a3", null], ["r", "b3", null]])).ok(99, torn).events();
-    let result = checks_for("multi-register", "linearizable").unwrap()[0].check(&events, &Budget::default());
+    let result = checks_for("multi-register", "linearizable").unwrap()[0].report(&events, &Budget::default());
     assert_eq!(result.valid, Validity::Invalid);
     assert_eq!(result.stats["keys"], 15);
     assert!(events.iter().all(|event| event.process != Process::Nemesis));
-    assert!(result.anomalies[0].ops.len() <= 4, "{:?}", result.anomalies);
+    assert!(result.findings[0].anomaly.ops.len() <= 4, "{:?}", result.anomalies());
 }
 
 /// An element is added twice, and two reads lack it. That is one finding, whose proof needs one add and one read.
@@ -258,7 +259,7 @@ fn a_proof_about_sets_has_nothing_too_much() {
     let adds = new().invoke(0, "add", 1).ok(0, 1).invoke(1, "add", 1).ok(1, 1);
     let reads = adds.invoke(2, "read", ()).invoke(3, "read", ()).invoke(4, "add", 2).ok(3, json!([2]));
     let events = reads.invoke(5, "read", ()).ok(2, json!([1, 0])).ok(5, json!([2])).ok(4, 2).events();
-    let found = checks_for("set", "linearizable").unwrap()[0].check(&events, &Budget::default()).anomalies;
+    let found = checks_for("set", "linearizable").unwrap()[0].report(&events, &Budget::default()).anomalies();
     let ops: Vec<_> = found.iter().map(|anomaly| anomaly.ops.clone()).collect();
     assert_eq!(ops, [vec![4], vec![2, 5]]);
 }

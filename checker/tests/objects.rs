@@ -6,12 +6,13 @@ use std::collections::VecDeque;
 use growler_checker::checks_for;
 use growler_checker::evidence::certificate::verify_all;
 use growler_checker::history::{Event, EventType, HistoryBuilder, Operation, Outcome, Process, pair};
-use growler_checker::verdict::{Budget, CheckResult, Validity};
+use growler_checker::verdict::{Budget, Report, Validity};
 use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
 use serde_json::{Value, json};
 
 use crate::oracle_scale::sample;
+use crate::support::{Anomalies, CheckEvents};
 
 const CLIENTS: usize = 20;
 
@@ -53,17 +54,17 @@ fn simulate(
 }
 
 /// Checks within a hundred steps for each operation.
-fn check(model: &str, promise: &str, events: &[Event]) -> CheckResult {
+fn check(model: &str, promise: &str, events: &[Event]) -> Report {
     let budget = Budget { steps: 50 * events.len().max(1_000) as u64, ..Budget::default() };
-    checks_for(model, promise).unwrap()[0].check(events, &budget)
+    checks_for(model, promise).unwrap()[0].report(events, &budget)
 }
 
 /// The name and size of the only finding, which must be minimal and confirmed.
 fn finding(model: &str, events: &[Event]) -> (String, usize) {
     let result = check(model, "linearizable", events);
-    let ([found], []) = (&result.anomalies[..], &result.unknown[..]) else { panic!("{result:?}") };
+    let ([found], []) = (&result.anomalies()[..], &result.unknown[..]) else { panic!("{result:?}") };
     assert!(found.irreducible, "{found:?}");
-    assert_eq!(verify_all(events, model, &result.anomalies), [Ok(())], "{found:?}");
+    assert_eq!(verify_all(events, model, &result.anomalies()), [Ok(())], "{found:?}");
     (found.kind.clone(), found.ops.len())
 }
 
@@ -153,10 +154,10 @@ fn a_read_outside_the_bounds_is_found() {
     for largest in [1, 5] {
         let (valid, stale) = (counter(1..=largest, 0), counter(1..=largest, 3_000));
         assert_eq!(check("counter", "bounded", &valid).valid, Validity::Valid);
-        let found = check("counter", "linearizable", &stale).anomalies;
+        let found = check("counter", "linearizable", &stale).anomalies();
         assert_eq!((found.len(), &*found[0].kind, found[0].ops.len()), (1, "stale-read", 2));
         assert_eq!(verify_all(&stale, "counter", &found), [Ok(())]);
-        let found = check("counter", "bounded", &stale).anomalies;
+        let found = check("counter", "bounded", &stale).anomalies();
         assert_eq!(found.iter().map(|found| &found.kind).collect::<Vec<_>>(), ["stale-read"]);
     }
 }
@@ -181,13 +182,13 @@ fn a_fencing_token_granted_twice_is_found_among_many_rejected_acquires() {
         history = history.invoke(nth + 2, "release", nth).info(nth + 2);
     }
     let events = history.events();
-    let found = check("mutex", "linearizable", &events).anomalies;
+    let found = check("mutex", "linearizable", &events).anomalies();
     assert_eq!(found[0].ops, [7 * 6, 1_500 * 6]);
     assert_eq!(verify_all(&events, "mutex", &found[..1]), [Ok(())]);
 }
 
 /// Two increments, a stale read, and a read by another client so many seconds after each earlier event.
-fn eventual(last: i64, seconds: u64, via: Option<&str>) -> CheckResult {
+fn eventual(last: i64, seconds: u64, via: Option<&str>) -> Report {
     let history =
         HistoryBuilder::new().invoke(0, "add", 3).ok(0, 3).read(1, 0).invoke(2, "add", -4).ok(2, -4);
     let mut events = history.invoke(3, "add", 10).info(3).read(4, last).events();
@@ -202,7 +203,7 @@ fn eventual(last: i64, seconds: u64, via: Option<&str>) -> CheckResult {
 fn final_reads_of_an_eventual_counter_show_every_increment() {
     for (seconds, via) in [(10, None), (0, Some("final"))] {
         assert_eq!([-1, 9].map(|last| eventual(last, seconds, via).valid), [Validity::Valid; 2]);
-        let kinds = [3, 6, 2, 20].map(|last| eventual(last, seconds, via).anomalies[0].kind.clone());
+        let kinds = [3, 6, 2, 20].map(|last| eventual(last, seconds, via).findings[0].anomaly.kind.clone());
         assert_eq!(kinds, ["lost-increment", "lost-increment", "phantom-value", "phantom-value"]);
     }
     assert_eq!(eventual(-1, 1, None).valid, Validity::Valid);

@@ -3,6 +3,8 @@
 use growler_checker::history::{History, HistoryBuilder};
 use growler_checker::{Options, evaluate};
 
+use crate::support::Anomalies;
+
 /// Appends enqueues, and dequeues with these results, of elements from `first` on.
 fn round(mut history: HistoryBuilder, first: u64, enqueued: u64, dequeued: &[Option<u64>]) -> HistoryBuilder {
     for element in first..first + enqueued {
@@ -33,8 +35,8 @@ fn every_fault_is_counted_without_a_pass_for_each() {
                 options.model = Some(model.to_owned());
                 let evaluation = evaluate(&History::new(&events).unwrap(), &options).unwrap();
                 assert_eq!(evaluation.defects, [""; 0]);
-                let result = &evaluation.checks()["linearizable"];
-                assert!(result.anomalies.iter().all(|found| found.kind == name), "{model} {dequeued:?}");
+                let result = &evaluation.reports["linearizable"];
+                assert!(result.anomalies().iter().all(|found| found.kind == name), "{model} {dequeued:?}");
                 assert_eq!(result.stats[name], rounds, "{model} {dequeued:?}");
                 assert_eq!(result.unknown, [""; 0]);
                 result.stats["steps"].as_u64().unwrap() / result.stats["operations"].as_u64().unwrap()
@@ -52,5 +54,5 @@ fn each_indeterminate_dequeue_excuses_one_of_many_losses() {
     let events = (0..50).fold(HistoryBuilder::new(), lossy).events();
     let evaluation = evaluate(&History::new(&events).unwrap(), &Options::default()).unwrap();
     assert_eq!(evaluation.defects, [""; 0]);
-    assert_eq!(evaluation.checks()["linearizable"].stats["lost-enqueue"], 50);
+    assert_eq!(evaluation.reports["linearizable"].stats["lost-enqueue"], 50);
 }

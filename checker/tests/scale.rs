@@ -10,10 +10,11 @@ use std::collections::BTreeMap;
 
 use growler_checker::history::{Event, EventType, History, Key, Process};
 use growler_checker::linearizability::Linearizable;
-use growler_checker::verdict::{Budget, Check, CheckResult, Validity};
+use growler_checker::verdict::{Budget, Check, Report, Validity};
 use serde_json::{Value, json};
 
 use crate::oracle::simulation::Simulation;
+use crate::support::{Anomalies, CheckEvents};
 
 /// Half a minute of the default workload or so.
 const RUN: Simulation = Simulation {
@@ -30,9 +31,9 @@ const RUN: Simulation = Simulation {
     values: None,
 };
 
-fn check(simulation: &Simulation, seed: u64) -> CheckResult {
+fn check(simulation: &Simulation, seed: u64) -> Report {
     let events = simulation.events(seed);
-    Linearizable::cas_register().check(&events, &Budget::default())
+    Linearizable::cas_register().report(&events, &Budget::default())
 }
 
 fn passes(name: &str, simulation: &Simulation) {
@@ -132,10 +133,10 @@ fn a_refusal_of_what_was_in_force_all_the_time_is_found_on_one_key() {
         add(EventType::Invoke, f, argument);
         add(kind, f, answer);
     }
-    let result = Linearizable::cas_register().check(&events, &Budget::default());
+    let result = Linearizable::cas_register().report(&events, &Budget::default());
     assert_eq!(result.valid, Validity::Invalid, "{result:?}");
-    assert_eq!(result.anomalies[0].kind, "condition-failed-though-it-held");
-    assert_eq!(result.anomalies[0].ops.len(), 3, "{:?}", result.anomalies[0]);
+    assert_eq!(result.findings[0].anomaly.kind, "condition-failed-though-it-held");
+    assert_eq!(result.findings[0].anomaly.ops.len(), 3, "{:?}", result.findings[0].anomaly);
     assert!(result.stats["steps"].as_u64() < Some(20 * HOT.ops as u64), "{:?}", result.stats);
 }
 
@@ -173,10 +174,10 @@ fn with_stale_reads(simulation: &Simulation, seed: u64) -> Vec<Event> {
 #[test]
 fn the_same_history_gives_the_same_bytes_and_small_certificates() {
     let events = with_stale_reads(&RUN, 7);
-    let check = || Linearizable::cas_register().check(&events, &Budget::default());
+    let check = || Linearizable::cas_register().report(&events, &Budget::default());
     let result = check();
-    assert!(result.anomalies.len() > 5, "{}", result.anomalies.len());
-    assert!(result.anomalies.iter().all(|anomaly| anomaly.ops.len() <= 12), "{result:?}");
+    assert!(result.findings.len() > 5, "{}", result.findings.len());
+    assert!(result.anomalies().iter().all(|anomaly| anomaly.ops.len() <= 12), "{result:?}");
     let bytes = serde_json::to_string(&result).unwrap();
     assert_eq!(bytes, serde_json::to_string(&check()).unwrap());
 }
@@ -210,8 +211,8 @@ fn a_wrong_sum_late_in_a_long_history_is_proven_by_a_few_operations() {
         });
         let events = in_sequence(calls);
         let checks = growler_checker::checks_for("counter", "linearizable").unwrap();
-        let result = checks[0].check(&events, &Budget::default());
-        let [found] = &result.anomalies[..] else { panic!("{result:?}") };
+        let result = checks[0].report(&events, &Budget::default());
+        let [found] = &result.anomalies()[..] else { panic!("{result:?}") };
         assert!(found.ops.len() <= 25 && !found.explanation.contains("budget"), "{found:?}");
     }
 }
@@ -221,8 +222,8 @@ fn a_wrong_sum_late_in_a_long_history_is_proven_by_a_few_operations() {
 fn a_stale_read_of_a_value_that_was_often_written_is_proven_by_its_writes() {
     let writes = (0..1_600).map(|n| ("write", n % 4));
     let events = in_sequence(writes.chain([("read", 3), ("write", 0), ("read", 2), ("read", 0)]));
-    let result = Linearizable::register().check(&events, &Budget::default());
-    let [found] = &result.anomalies[..] else { panic!("{result:?}") };
+    let result = Linearizable::register().report(&events, &Budget::default());
+    let [found] = &result.anomalies()[..] else { panic!("{result:?}") };
     assert!(found.ops.len() <= 402 && !found.explanation.contains("budget"), "{}", found.ops.len());
 }
 
@@ -241,7 +242,7 @@ fn ns_for_a_step(events: &[Event], expected: Validity) -> f64 {
         let began = spent_ns();
         check.validate(&History::new(events).expect("a history")).expect("a history of a register");
         let read = spent_ns();
-        let result = check.check(events, &Budget::default());
+        let result = check.report(events, &Budget::default());
         let checked = spent_ns();
         assert_eq!(result.valid, expected);
         (reading, all) = (reading.min(read - began), all.min(checked - read));
@@ -279,7 +280,7 @@ fn benchmark_a_step_takes_as_long_wherever_it_is_taken_within_a_factor_of_five()
         let is_refuted = |at: &u64| {
             let mut changed = events.clone();
             changed[*at as usize].value = value.clone();
-            Linearizable::cas_register().check(&changed, &Budget::default()).valid == Validity::Invalid
+            Linearizable::cas_register().report(&changed, &Budget::default()).valid == Validity::Invalid
         };
         let stale =
             reads.iter().copied().filter(|&read| read >= late).find(is_refuted).expect("one is refuted");

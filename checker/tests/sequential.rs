@@ -7,6 +7,8 @@ use growler_checker::verdict::Validity;
 use growler_checker::{Evaluation, Options, evaluate};
 use serde_json::{Value, json};
 
+use crate::support::Anomalies;
+
 fn evaluated(events: &[Event], initial: Option<Value>) -> Evaluation {
     let mut options = Options::default();
     (options.model, options.promise) = (Some("cas-register".into()), Some("sequential".into()));
@@ -17,9 +19,9 @@ fn evaluated(events: &[Event], initial: Option<Value>) -> Evaluation {
 }
 
 fn names(history: HistoryBuilder) -> Vec<String> {
-    let result = &evaluated(&history.events(), None).checks()["sequential"];
+    let result = &evaluated(&history.events(), None).reports["sequential"];
     assert_eq!(result.unknown, [""; 0]);
-    result.anomalies.iter().map(|anomaly| anomaly.kind.clone()).collect()
+    result.anomalies().iter().map(|anomaly| anomaly.kind.clone()).collect()
 }
 
 fn history() -> HistoryBuilder {

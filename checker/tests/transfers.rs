@@ -6,11 +6,14 @@ mod levels;
 mod oracle;
 mod simulation;
 
+use growler_checker::finding::Finding;
 use growler_checker::history::{Event, HistoryBuilder};
 use growler_checker::invariants::bank::{Balances, Bank};
 use growler_checker::invariants::transfers::Transfers;
-use growler_checker::verdict::{Budget, Check, CheckResult, Validity};
+use growler_checker::verdict::{Budget, Check, Report, Validity};
 use serde_json::json;
+
+use crate::support::CheckEvents;
 
 const NAMES: [&str; 3] = ["a", "b", "c"];
 
@@ -18,8 +21,8 @@ fn first() -> Balances {
     Balances::from(NAMES.map(|name| (name.to_owned(), 10)))
 }
 
-fn check(events: &[Event]) -> CheckResult {
-    Transfers::new(first()).check(events, &Budget::default())
+fn check(events: &[Event]) -> Report {
+    Transfers::new(first()).report(events, &Budget::default())
 }
 
 fn moved(history: HistoryBuilder, amount: i64) -> HistoryBuilder {
@@ -27,29 +30,29 @@ fn moved(history: HistoryBuilder, amount: i64) -> HistoryBuilder {
     history.invoke(0, "transfer", argument.clone()).ok(0, argument)
 }
 
-fn kinds(result: &CheckResult) -> Vec<&str> {
-    result.anomalies.iter().map(|anomaly| anomaly.kind.as_str()).collect()
+fn kinds(result: &Report) -> Vec<&str> {
+    result.findings.iter().map(Finding::name).collect()
 }
 
 #[test]
 fn a_transfer_that_is_lost_whole_leaves_the_total_right_and_is_found() {
     let lost = || moved(HistoryBuilder::new(), 3).read(1, json!({"a": 10, "b": 10, "c": 10}));
     let events = lost().read(1, json!({"a": 10, "b": 10, "c": 10})).events();
-    assert_eq!(Bank::new(first()).check(&events, &Budget::default()).valid, Validity::Valid);
+    assert_eq!(Bank::new(first()).report(&events, &Budget::default()).valid, Validity::Valid);
     let result = check(&events);
     assert_eq!(kinds(&result), ["lost-write"]);
     assert_eq!(
-        result.anomalies[0].explanation,
+        result.findings[0].anomaly.explanation,
         "Process 0 transferred 3 from account a to account b (0.000 s to 0.001 s). Later, process 1 read 10 in \
          account a and 10 in account b (0.002 s to 0.003 s), where the transfers allow only 7 and 13. The balances lack \
          that transfer, and no later read restores it."
     );
     assert_eq!(kinds(&check(&lost().read(1, json!({"a": 7, "b": 13, "c": 10})).events())), ["stale-read"]);
     assert_eq!(kinds(&check(&lost().events())), ["stale-read"], "one look may be old");
-    let without_books = Transfers::default().check(&events, &Budget::default());
+    let without_books = Transfers::default().report(&events, &Budget::default());
     assert_eq!(without_books.valid, Validity::Valid, "nothing says what there was at first");
     let seen = moved(moved(HistoryBuilder::new(), 3).read(1, json!({"a": 7})), 2).read(1, json!({"a": 7}));
-    assert_eq!(kinds(&Transfers::default().check(&seen.events(), &Budget::default())), ["stale-read"]);
+    assert_eq!(kinds(&Transfers::default().report(&seen.events(), &Budget::default())), ["stale-read"]);
 }
 
 #[test]

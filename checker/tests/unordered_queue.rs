@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 
 use growler_checker::evidence::certificate::verify_all;
 use growler_checker::history::{Event, EventType, History, HistoryBuilder, Process};
-use growler_checker::verdict::{Anomaly, Budget, CheckResult, Validity};
+use growler_checker::verdict::{Anomaly, Budget, Report, Validity};
 use growler_checker::{anomaly, checks_for, infer_model, validate};
 use oracle::{is_right, random_history};
 use rand::rngs::ChaCha8Rng;
@@ -14,11 +14,12 @@ use rand::{RngExt, SeedableRng};
 use serde_json::{Value, json};
 
 use crate::oracle_scale::{is_full_sample, sample};
+use crate::support::{Anomalies, CheckEvents};
 
 const MODEL: &str = "unordered-queue";
 
-fn check(events: &[Event]) -> CheckResult {
-    checks_for(MODEL, "linearizable").unwrap()[0].check(events, &Budget::default())
+fn check(events: &[Event]) -> Report {
+    checks_for(MODEL, "linearizable").unwrap()[0].report(events, &Budget::default())
 }
 
 fn agrees(repeats: bool, seed: u64) {
@@ -36,9 +37,9 @@ fn agrees(repeats: bool, seed: u64) {
         assert_eq!(result.valid == Validity::Valid, is_right(&events, &all, &[]), "{result:?}\n{}", shown());
         assert_ne!(result.valid, Validity::Unknown, "{result:?}\n{}", shown());
         valid += usize::from(result.valid == Validity::Valid);
-        several += usize::from(result.anomalies.len() > 1);
+        several += usize::from(result.findings.len() > 1);
         let mut aside: Vec<(u64, Vec<Value>)> = Vec::new();
-        for found in &result.anomalies {
+        for found in &result.anomalies() {
             kinds.insert(found.kind.clone());
             assert!(anomaly::admits("nonlinearizable", &found.kind) && found.irreducible, "{found:?}");
             let mut strong: BTreeSet<u64> = found.ops.iter().copied().collect();
@@ -53,9 +54,9 @@ fn agrees(repeats: bool, seed: u64) {
                 partly += usize::from(!dropped.about.is_empty());
             }
         }
-        assert!(is_right(&events, &all, &aside), "{:?} are not all\n{}", result.anomalies, shown());
-        let verified = verify_all(&events, MODEL, &result.anomalies);
-        assert!(verified.iter().all(Result::is_ok), "{verified:?} of {:?}\n{}", result.anomalies, shown());
+        assert!(is_right(&events, &all, &aside), "{:?} are not all\n{}", result.anomalies(), shown());
+        let verified = verify_all(&events, MODEL, &result.anomalies());
+        assert!(verified.iter().all(Result::is_ok), "{verified:?} of {:?}\n{}", result.anomalies(), shown());
     }
     let counts =
         format!("{valid} valid, {several} with several findings, {partly} answers set aside in part");
@@ -105,7 +106,7 @@ impl Queue for HistoryBuilder {
 /// The only finding, which must be confirmed.
 fn finding(history: HistoryBuilder) -> Anomaly {
     let events = history.events();
-    let mut found = check(&events).anomalies;
+    let mut found = check(&events).anomalies();
     assert_eq!(found.len(), 1, "{found:?}");
     assert_eq!(verify_all(&events, MODEL, &found), [Ok(())], "{found:?}");
     found.remove(0)
@@ -137,7 +138,7 @@ fn what_is_left_in_the_end_is_lost_only_if_somebody_looked() {
 #[test]
 fn each_lost_element_is_a_finding_and_a_drain_is_believed_in_the_rest() {
     let events = new().enqueue(1).enqueue(2).enqueue(3).enqueue(4).drain(json!([2, 9])).dequeue(2).events();
-    let mut found = check(&events).anomalies;
+    let mut found = check(&events).anomalies();
     found.sort_by(|one, other| (&one.kind, &one.ops).cmp(&(&other.kind, &other.ops)));
     let told: Vec<_> = found.iter().map(|found| (found.kind.as_str(), found.ops.as_slice())).collect();
     assert_eq!(
@@ -220,12 +221,13 @@ fn long_history(lost: &[u64]) -> Vec<Event> {
 #[ignore = "long"]
 fn a_hundred_thousand_operations_are_looked_at_once() {
     let result = check(&long_history(&[]));
-    assert_eq!(result.valid, Validity::Valid, "{:?}", result.anomalies);
+    assert_eq!(result.valid, Validity::Valid, "{:?}", result.anomalies());
     assert!(result.stats["steps"].as_u64() < Some(100), "{:?}", result.stats);
     let events = long_history(&[77, 30_000]);
     let result = check(&events);
-    let found: Vec<_> = result.anomalies.iter().map(|found| (found.kind.as_str(), found.ops.len())).collect();
+    let found: Vec<_> =
+        result.anomalies().iter().map(|found| (found.kind.as_str(), found.ops.len())).collect();
     assert_eq!(found, [("lost-enqueue", 2), ("lost-enqueue", 2)], "{:?}", result.unknown);
-    assert_eq!(verify_all(&events, MODEL, &result.anomalies), [Ok(()), Ok(())]);
-    assert!(result.anomalies.iter().all(|found| found.explanation.len() < 500), "{:?}", result.anomalies);
+    assert_eq!(verify_all(&events, MODEL, &result.anomalies()), [Ok(()), Ok(())]);
+    assert!(result.anomalies().iter().all(|found| found.explanation.len() < 500), "{:?}", result.anomalies());
 }

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use growler_checker::checks_for;
 use growler_checker::evidence::certificate::{CertificateFault, verify, verify_all};
 use growler_checker::history::{Event, EventType, HistoryBuilder};
-use growler_checker::verdict::{Anomaly, Budget, CheckResult};
+use growler_checker::verdict::{Anomaly, Budget, Report};
 use rand::rngs::ChaCha8Rng;
 use rand::{Rng, RngExt, SeedableRng};
 use serde_json::{Value, json};
@@ -15,6 +15,7 @@ use serde_json::{Value, json};
 use crate::models::oracle;
 use crate::oracle_scale::{required, sample};
 use crate::simulated::Simulated;
+use crate::support::{Anomalies, CheckEvents};
 use crate::unordered_queue::oracle as unordered;
 
 const MODELS: [&str; 7] = ["counter", "set", "queue", "unordered-queue", "kv", "mutex", "multi-register"];
@@ -123,8 +124,8 @@ fn each_model_has_certificates_that_are_right_prove_nothing_or_name_too_much() {
     judged("multi-register", &stale, &[0, 2, 4], &[2, 4], (&[0, 2, 4, 6], 4));
 }
 
-fn check(model: &str, events: &[Event]) -> CheckResult {
-    checks_for(model, "linearizable").unwrap()[0].check(events, &Budget { steps: 300_000, bytes: 1 << 28 })
+fn check(model: &str, events: &[Event]) -> Report {
+    checks_for(model, "linearizable").unwrap()[0].report(events, &Budget { steps: 300_000, bytes: 1 << 28 })
 }
 
 /// Nobody knows whether the lock was given back a hundred and thirty times, but it was taken twice more than that.
@@ -134,9 +135,9 @@ fn a_certificate_may_have_any_number_of_members() {
         (0..130).fold(HistoryBuilder::new(), |history, n| history.invoke(n, "release", ()).info(n));
     let events = (200..332).fold(releases, |history, n| history.invoke(n, "acquire", ()).ok(n, ())).events();
     let result = check("mutex", &events);
-    let [found] = result.anomalies.as_slice() else { panic!("{result:?}") };
+    let [found] = &result.anomalies()[..] else { panic!("{result:?}") };
     assert_eq!(found.ops.len(), 132);
-    assert_eq!(verify_all(&events, "mutex", &result.anomalies), [Ok(())]);
+    assert_eq!(verify_all(&events, "mutex", &result.anomalies()), [Ok(())]);
     assert_eq!(verify(&events, "mutex", &claim(&found.ops[1..])), Err(CertificateFault::ProvesNothing));
 }
 
@@ -156,7 +157,7 @@ fn what_is_found_in_long_histories_is_confirmed() {
             // A long set with repeated elements can exhaust the budgets, so the further seeds are for short histories.
             for seed in 0..if ops < 1_000 { 4 } else { 2 } {
                 let events = run.events(seed);
-                let anomalies = check(model, &events).anomalies;
+                let anomalies = check(model, &events).anomalies();
                 found += anomalies.len();
                 for (anomaly, answer) in anomalies.iter().zip(verify_all(&events, model, &anomalies)) {
                     assert_eq!(answer, Ok(()), "{run:?}, seed {seed}: {anomaly:?}");

@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use growler_checker::history::{CONDITION_FAILED, Event, EventType, History, Number, Process};
 use growler_checker::promise::Terms;
+use growler_checker::verdict::interim::Interim;
 use growler_checker::verdict::{Budget, Check, Validity};
 use growler_workloads::external::ExternalWorkload;
 use growler_workloads::tables::Tables;
@@ -192,7 +193,9 @@ impl Simulation {
 
     fn has_violation(&self) -> bool {
         let history = History::new(&self.events).unwrap();
-        self.checks.iter().any(|check| check.judge(&history, &Budget::default()).valid == Validity::Invalid)
+        self.checks.iter().any(|check| {
+            check.check(&history, &Budget::default(), &Interim::default()).valid == Validity::Invalid
+        })
     }
 }
 
@@ -260,6 +263,11 @@ fn a_bank_whose_openings_time_out_has_a_valid_history() {
         .collect();
     assert!(sizes.contains(&4) && sizes.contains(&8), "banks shrink, and grow again");
     for check in &simulation.checks {
-        assert_eq!(check.judge(&history, &Budget::default()).valid, Validity::Valid, "{}", check.name());
+        assert_eq!(
+            check.check(&history, &Budget::default(), &Interim::default()).valid,
+            Validity::Valid,
+            "{}",
+            check.name()
+        );
     }
 }

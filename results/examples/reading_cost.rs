@@ -12,6 +12,7 @@ use std::time::Instant;
 
 use growler_checker::history::History;
 use growler_checker::verdict::Budget;
+use growler_checker::verdict::interim::Interim;
 use growler_results::history::read_history;
 
 fn main() -> Result<(), Box<dyn Error>> {
@@ -25,7 +26,7 @@ fn main() -> Result<(), Box<dyn Error>> {
     timed("validate", || growler_checker::validate(model, &whole))?;
     let checks = growler_checker::checks_for(model, growler_checker::default_promise(model))?;
     for check in &checks {
-        let result = timed(check.name(), || check.judge(&whole, &Budget::default()));
+        let result = timed(check.name(), || check.check(&whole, &Budget::default(), &Interim::default()));
         println!("{:?}", result.valid);
     }
     drop(whole);

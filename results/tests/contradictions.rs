@@ -2,9 +2,10 @@
 
 use std::path::Path;
 
-use growler_checker::dynamodb::diagnosis::diagnose;
+use growler_checker::dynamodb::diagnosis::diagnose_findings;
 use growler_checker::history::{Event, History, HistoryBuilder};
 use growler_checker::promise::checks_for;
+use growler_checker::verdict::interim::Interim;
 use growler_checker::verdict::{Anomaly, Budget};
 use growler_results::verdict::Judgement;
 use growler_results::{Results, report};
@@ -17,8 +18,10 @@ fn page(events: Vec<Event>, terms: [&str; 2], kind: &str, edit: impl Fn(&mut Ano
     let history = History::new(&events).unwrap();
     let mut kinds = Vec::new();
     let check = checks_for(terms[0], terms[1]).unwrap().into_iter().find_map(|check| {
-        let mut result = check.judge(&history, &Budget::default());
-        diagnose(&history, &mut result);
+        let mut report = check.check(&history, &Budget::default(), &Interim::default());
+        diagnose_findings(&history, &mut report.findings);
+        report.explain(&history);
+        let mut result = report.view();
         kinds.extend(result.anomalies.iter().map(|found| found.kind.clone()));
         result.anomalies = vec![result.anomalies.iter().find(|found| found.kind == kind)?.clone()];
         edit(&mut result.anomalies[0]);

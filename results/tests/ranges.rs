@@ -6,6 +6,7 @@ use std::path::Path;
 use growler_checker::history::{Event, History, HistoryBuilder, Outcome};
 use growler_checker::invariants::{bank::Bank, transfers::Transfers};
 use growler_checker::promise::checks_for;
+use growler_checker::verdict::interim::Interim;
 use growler_checker::verdict::{Anomaly, Budget, Check, CheckResult, Validity};
 use growler_checker::{Options, evaluate};
 use growler_results::report;
@@ -34,8 +35,11 @@ fn diagrams_of(events: &[Event], results: &Results) -> Vec<String> {
 
 fn judged(events: &[Event], checks: &[Box<dyn Check>]) -> Judgement {
     let history = History::new(events).unwrap();
-    let checks =
-        checks.iter().map(|check| (check.name().to_owned(), check.judge(&history, &Budget::default())));
+    let checks = checks.iter().map(|check| {
+        let mut report = check.check(&history, &Budget::default(), &Interim::default());
+        report.explain(&history);
+        (check.name().to_owned(), report.view())
+    });
     Judgement { checks: checks.collect(), ..Judgement::default() }
 }
 

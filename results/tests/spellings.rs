@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 
 use growler_checker::accounting::{account, event_of, understand};
 use growler_checker::history::History;
+use growler_checker::verdict::interim::Interim;
 use growler_checker::verdict::{Budget, Validity};
 use growler_checker::{checks_for, infer_model, model, promise, validate};
 use growler_results::{formats, locate};
@@ -214,7 +215,7 @@ fn verdicts(model: &str, history: &History<'_>) -> Verdicts {
     let mut verdicts = Verdicts::new();
     for promise in promise::catalogue() {
         for check in checks_for(model, promise.name).unwrap_or_default() {
-            let mut result = check.judge(history, &Budget::default());
+            let mut result = check.check(history, &Budget::default(), &Interim::default());
             account(check.name(), model, history, &mut result);
             let counts = result
                 .stats
@@ -224,9 +225,8 @@ fn verdicts(model: &str, history: &History<'_>) -> Verdicts {
                 counts.map(|(_, count)| count.as_u64().unwrap()).sum::<u64>(),
                 history.operations().len() as u64
             );
-            let kinds = result.anomalies.iter().map(|anomaly| anomaly.kind.clone()).collect();
-            verdicts
-                .insert((promise.name, check.name()), (result.valid, kinds, result.unchecked().is_some()));
+            let kinds = result.findings.iter().map(|finding| finding.name().to_owned()).collect();
+            verdicts.insert((promise.name, check.name()), (result.valid, kinds, result.unchecked.is_some()));
         }
     }
     verdicts

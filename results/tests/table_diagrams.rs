@@ -3,8 +3,9 @@
 use std::fs;
 
 use growler_checker::dynamodb::add_checks;
-use growler_checker::dynamodb::diagnosis::diagnose;
+use growler_checker::dynamodb::diagnosis::diagnose_findings;
 use growler_checker::history::{Event, History};
+use growler_checker::verdict::interim::Interim;
 use growler_checker::verdict::{Anomaly, Budget};
 use growler_checker::{checks_for, default_promise};
 use growler_results::{Judgement, Results, report};
@@ -44,8 +45,10 @@ fn edited(model: &str, kind: &str, ops: &[Value], edit: impl Fn(&mut Anomaly)) -
     let mut checks = checks_for(model, default_promise(model)).unwrap();
     add_checks(&mut checks, &history, true);
     let found = checks.iter().find_map(|check| {
-        let mut result = check.judge(&history, &Budget::default());
-        diagnose(&history, &mut result);
+        let mut report = check.check(&history, &Budget::default(), &Interim::default());
+        diagnose_findings(&history, &mut report.findings);
+        report.explain(&history);
+        let mut result = report.view();
         result.anomalies = vec![result.anomalies.iter().find(|one| one.kind == kind)?.clone()];
         edit(&mut result.anomalies[0]);
         Some((check.name().to_owned(), result))

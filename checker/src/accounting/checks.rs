@@ -11,6 +11,7 @@ use super::summary::{self, Pass};
 use crate::history::{History, Operation};
 use crate::model::descriptor::{Access, Descriptor as Model};
 use crate::model::descriptor_of;
+use crate::verdict::interim::Interim;
 use crate::verdict::stats::{Stat, Stats};
 use crate::verdict::{Budget, Check};
 
@@ -68,7 +69,7 @@ pub(crate) fn lists_every_key(check: &str) -> bool {
 /// Whether the check `availability` has no floor (`--min-availability`). Only then is it per key: a floor applies to
 /// the requests of all keys together, while without one they are only counted.
 fn has_no_floor(availability: &dyn Check, _: &Model) -> bool {
-    !availability.examine(&History::default(), &Budget::default()).stats.has(Stat::FLOOR)
+    !availability.check(&History::default(), &Budget::default(), &Interim::default()).stats.has(Stat::FLOOR)
 }
 
 /// What forbids the findings of a check.

@@ -14,7 +14,8 @@ use crate::history::{Event, EventType, History, Number, Operation, Outcome, Proc
 use crate::model::descriptor::Descriptor;
 use crate::model::{built_in, infer_model};
 use crate::verdict::collector::Findings;
-use crate::verdict::{Budget, Check, Report, judge_by_examining};
+use crate::verdict::interim::Interim;
+use crate::verdict::{Budget, Check, Report};
 
 pub(crate) const CHECK: &str = "result-types";
 
@@ -26,9 +27,7 @@ impl Check for ResultTypes {
         CHECK
     }
 
-    judge_by_examining!();
-
-    fn examine(&self, history: &History<'_>, _budget: &Budget) -> Report {
+    fn check(&self, history: &History<'_>, _budget: &Budget, _: &Interim<'_>) -> Report {
         let mut findings = Findings::new();
         for (operation, expected) in impossible_responses(self.0, history) {
             findings.add_with(PHANTOM_VALUE, || {

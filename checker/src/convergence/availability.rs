@@ -30,8 +30,9 @@ use crate::finding::Finding;
 use crate::finding::facts::eventual::EventualFacts;
 use crate::history::{Event, History, Operation, POLL, Process};
 use crate::verdict::collector::Findings;
+use crate::verdict::interim::Interim;
 use crate::verdict::stats::Stat;
-use crate::verdict::{Budget, Check, Report, judge_by_examining};
+use crate::verdict::{Budget, Check, Report};
 
 /// The name that stands for all clients in a grudge, which maps each node to those that it is cut off from.
 const CLIENTS: &str = "clients";
@@ -65,9 +66,7 @@ impl Check for Availability {
         "availability"
     }
 
-    judge_by_examining!();
-
-    fn examine(&self, history: &History<'_>, _budget: &Budget) -> Report {
+    fn check(&self, history: &History<'_>, _budget: &Budget, _: &Interim<'_>) -> Report {
         let eras = eras(history.events());
         let mut count = Count::default();
         let mut era = 0;

@@ -60,7 +60,7 @@ use crate::history::version_index::{Action, Dot, OpId, Order, Rules, SessionId, 
 use crate::sensitivity::{Sensitivity, SensitivityPlan};
 use crate::verdict::collector::Findings;
 use crate::verdict::interim::Interim;
-use crate::verdict::{Budget, Check, Report, judge_by_examining};
+use crate::verdict::{Budget, Check, Report};
 use path::CausalOrder;
 use report::MissedCause;
 use vectors::Vectors;
@@ -84,9 +84,7 @@ impl Check for Causal {
         "causal"
     }
 
-    judge_by_examining!(with_interim);
-
-    fn examine_with(&self, history: &History<'_>, budget: &Budget, interim: &Interim<'_>) -> Report {
+    fn check(&self, history: &History<'_>, budget: &Budget, interim: &Interim<'_>) -> Report {
         let index = history.version_index(self.rules);
         let shown = ObservedWrites::new(index);
         let causes = causes(index, &shown);

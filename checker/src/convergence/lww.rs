@@ -59,7 +59,8 @@ use crate::history::History;
 use crate::history::version_index::{Action, ActorId, Dot, Moment, OpId, Rules, Stamp, VersionIndex};
 use crate::sensitivity::{Sensitivity, SensitivityPlan};
 use crate::verdict::collector::Findings;
-use crate::verdict::{Budget, Check, Report, judge_by_examining};
+use crate::verdict::interim::Interim;
+use crate::verdict::{Budget, Check, Report};
 
 /// The check that no acknowledged write loses to one with a lower timestamp, in a last-writer-wins store. It also counts the
 /// writes that the rule discards. Its name in verdicts is `lww`.
@@ -88,9 +89,7 @@ impl Check for Lww {
         "lww"
     }
 
-    judge_by_examining!();
-
-    fn examine(&self, history: &History<'_>, _budget: &Budget) -> Report {
+    fn check(&self, history: &History<'_>, _budget: &Budget, _: &Interim<'_>) -> Report {
         let index = history.version_index(Rules { lww: true, ..Rules::default() });
         let quiet = QuietPeriods::new(history.events(), self.settle);
         let mut audit = Audit { index, findings: Findings::new(), counts: Counts::default() };

@@ -76,7 +76,7 @@ use crate::verdict::collector::Findings;
 use crate::verdict::interim::Interim;
 use crate::verdict::stats::Stat;
 use crate::verdict::summands::Counted;
-use crate::verdict::{Budget, Check, Report, judge_by_examining};
+use crate::verdict::{Budget, Check, Report};
 
 /// The most missing elements that a finding lists for each response. All are counted.
 const LISTED: usize = 8;
@@ -131,9 +131,7 @@ impl Check for Convergence {
         "convergence"
     }
 
-    judge_by_examining!(with_interim);
-
-    fn examine_with(&self, history: &History<'_>, _budget: &Budget, interim: &Interim<'_>) -> Report {
+    fn check(&self, history: &History<'_>, _budget: &Budget, interim: &Interim<'_>) -> Report {
         let index = history.version_index(self.rules);
         let quiet = QuietPeriods::new(history.events(), self.settle);
         let shown = self.has_sessions.then(|| ObservedWrites::new(index));

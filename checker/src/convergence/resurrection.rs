@@ -61,7 +61,7 @@ use crate::history::{History, Outcome};
 use crate::sensitivity::{Sensitivity, SensitivityPlan};
 use crate::verdict::collector::Findings;
 use crate::verdict::interim::Interim;
-use crate::verdict::{Budget, Check, Report, judge_by_examining};
+use crate::verdict::{Budget, Check, Report};
 
 /// The check that deleted items stay deleted. Its name in verdicts is `resurrection`.
 #[derive(Debug, Clone, Copy)]
@@ -102,9 +102,7 @@ impl Check for Resurrection {
         "resurrection"
     }
 
-    judge_by_examining!(with_interim);
-
-    fn examine_with(&self, history: &History<'_>, _budget: &Budget, interim: &Interim<'_>) -> Report {
+    fn check(&self, history: &History<'_>, _budget: &Budget, interim: &Interim<'_>) -> Report {
         let index = history.version_index(self.rules);
         let quiet = QuietPeriods::new(history.events(), self.settle);
         let shown = self.has_sessions.then(|| ObservedWrites::new(index));

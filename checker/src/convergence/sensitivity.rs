@@ -47,7 +47,8 @@ use crate::sensitivity::{
     self as sampling, AMID_WRITES, EXCUSED, NO_LATER_READ, Reason, Rng, Sensitivity, SensitivityPlan,
     UNDECIDED, tallies,
 };
-use crate::verdict::{Budget, Check, Validity};
+use crate::verdict::interim::Interim;
+use crate::verdict::{Budget, Check, Validity, validity_of};
 
 /// A kind of mutation, as listed in the module's table. It is not a fault of the nemesis.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -96,7 +97,7 @@ pub(super) fn measure(
     plan: &SensitivityPlan<'_>,
 ) -> Option<Sensitivity> {
     let subject = Subject::new(history, rules);
-    let answer = |events: &[Event]| check.check(events, &Budget::default()).valid;
+    let answer = |events: &[Event]| validity_of(check, events, &Budget::default());
     let keys: Vec<usize> = match scope {
         Scope::Key => {
             let answers = in_parallel(0..subject.keys(), |key| answer(&subject.of(key)));
@@ -108,7 +109,9 @@ pub(super) fn measure(
             };
             (0..subject.keys()).filter(passes).collect()
         }
-        Scope::History if check.judge(history, &Budget::default()).valid == Validity::Valid => {
+        Scope::History
+            if check.check(history, &Budget::default(), &Interim::default()).valid == Validity::Valid =>
+        {
             (0..subject.keys()).collect()
         }
         Scope::History => Vec::new(),
@@ -163,7 +166,7 @@ fn outcome(
     if change.is_unseen() {
         return Err(&NO_LATER_READ);
     }
-    let answer = |events: Vec<Event>| check.check(&events, &Budget::default()).valid;
+    let answer = |events: Vec<Event>| validity_of(check, &events, &Budget::default());
     let valid = match answer(subject.of_key_with(change)) {
         Validity::Valid | Validity::Unknown if scope == Scope::History => answer(subject.with(change)),
         valid => valid,

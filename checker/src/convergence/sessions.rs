@@ -58,7 +58,7 @@ use crate::history::History;
 use crate::history::version_index::{Action, Dot, OpId, Order, Rules, VersionIndex};
 use crate::sensitivity::{Sensitivity, SensitivityPlan};
 use crate::verdict::interim::Interim;
-use crate::verdict::{Budget, Check, Report, judge_by_examining};
+use crate::verdict::{Budget, Check, Report};
 use dependencies::{Dependencies, Sighting};
 use report::Violations;
 
@@ -112,9 +112,7 @@ impl Check for SessionGuarantees {
         "sessions"
     }
 
-    judge_by_examining!(with_interim);
-
-    fn examine_with(&self, history: &History<'_>, budget: &Budget, interim: &Interim<'_>) -> Report {
+    fn check(&self, history: &History<'_>, budget: &Budget, interim: &Interim<'_>) -> Report {
         let index = history.version_index(self.rules);
         let shown = ObservedWrites::new(index);
         let mut audit = Audit::new(index, &shown, self.rules, budget);

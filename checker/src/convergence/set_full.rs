@@ -53,7 +53,7 @@ use crate::history::{History, Key, Operation, Outcome, REPLICA_READ, Rules, Valu
 use crate::sensitivity::{Sensitivity, SensitivityPlan};
 use crate::verdict::collector::Findings;
 use crate::verdict::interim::Interim;
-use crate::verdict::{Budget, Check, Report, judge_by_examining};
+use crate::verdict::{Budget, Check, Report};
 
 const NANOSECONDS_PER_MS: u64 = 1_000_000;
 
@@ -82,9 +82,7 @@ impl Check for SetFull {
         "set-full"
     }
 
-    judge_by_examining!(with_interim);
-
-    fn examine_with(&self, history: &History<'_>, _budget: &Budget, interim: &Interim<'_>) -> Report {
+    fn check(&self, history: &History<'_>, _budget: &Budget, interim: &Interim<'_>) -> Report {
         let mut audit = Audit::new();
         let (objects, faults) = (history.by_key(), faults(history.events()));
         let quiet = QuietPeriods::new(history.events(), SETTLE);

@@ -51,8 +51,9 @@ use crate::history::version_index::{
 use crate::history::{History, Operation, Outcome};
 use crate::sensitivity::{Sensitivity, SensitivityPlan};
 use crate::verdict::collector::Findings;
+use crate::verdict::interim::Interim;
 use crate::verdict::stats::Stat;
-use crate::verdict::{Budget, Check, Report, judge_by_examining};
+use crate::verdict::{Budget, Check, Report};
 
 /// The check that concurrent writes, and only those, are kept as siblings. Its name in verdicts is `siblings`.
 #[derive(Debug, Clone, Copy)]
@@ -85,9 +86,7 @@ impl Check for Siblings {
         "siblings"
     }
 
-    judge_by_examining!();
-
-    fn examine(&self, history: &History<'_>, _budget: &Budget) -> Report {
+    fn check(&self, history: &History<'_>, _budget: &Budget, _: &Interim<'_>) -> Report {
         let index = history.version_index(Rules::default());
         let quiet = QuietPeriods::new(history.events(), self.settle);
         let mut audit = Audit { index, findings: Findings::new(), counts: Counts::default() };

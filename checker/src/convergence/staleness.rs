@@ -60,7 +60,7 @@ use crate::sensitivity::{Sensitivity, SensitivityPlan};
 use crate::verdict::collector::Findings;
 use crate::verdict::interim::Interim;
 use crate::verdict::stats::Stat;
-use crate::verdict::{Budget, Check, Report, judge_by_examining};
+use crate::verdict::{Budget, Check, Report};
 use distribution::Distribution;
 use write_index::{Column, ColumnId};
 
@@ -85,9 +85,7 @@ impl Check for Staleness {
         "staleness"
     }
 
-    judge_by_examining!(with_interim);
-
-    fn examine_with(&self, history: &History<'_>, _budget: &Budget, interim: &Interim<'_>) -> Report {
+    fn check(&self, history: &History<'_>, _budget: &Budget, interim: &Interim<'_>) -> Report {
         let index = history.version_index(self.rules);
         let max_ns = self.max.map(|max| u64::try_from(max.as_nanos()).unwrap_or(u64::MAX));
         let mut audit = Audit::new(index, max_ns);

@@ -2,7 +2,7 @@
 //! DynamoDB, such as that of linearizability. A finding's *proof* is the operations that show the violation.
 //!
 //! This runs after verification and changes only the name and the diagnosis, never the verdict or the proof. The
-//! general name is kept ([`CheckResult::names`]), so `--allow` and `--expect` match both. If a stale response explains
+//! general name is kept ([`Finding::names`]), so `--allow` and `--expect` match both. If a stale response explains
 //! the finding as well as lost data does, the finding keeps its name, and the loss is only listed in `also_fits`.
 //!
 //! The rule that tells a loss from a stale response also applies to `lost-batch-write`, `early-expiry`, `lost-increment`
@@ -22,7 +22,7 @@ use crate::anomaly::{STALE_IMAGE, dynamodb as names};
 use crate::finding::facts::diagnosis::DiagnosisFacts;
 use crate::finding::{Finding, Op, Severity};
 use crate::history::{History, Key, Operation, by_key};
-use crate::verdict::{Anomaly, CheckResult, Facet, Report};
+use crate::verdict::{Anomaly, Facet};
 
 type Diagnosis = Option<DiagnosisFacts>;
 
@@ -129,13 +129,6 @@ pub fn may_rename_to(name: &str) -> bool {
         names::PARTIAL_TRANSACTION,
     ]
     .contains(&name)
-}
-
-/// Renames the findings whose cause is known, and adds the API calls to the explanations of the others.
-pub fn diagnose(history: &History<'_>, result: &mut CheckResult) {
-    let mut report = Report::from(result.clone());
-    diagnose_findings(history, &mut report.findings);
-    *result = report.into_result(history);
 }
 
 /// Renames the `findings` whose cause is known, and attaches the API calls of their proofs to the others. Does nothing if the

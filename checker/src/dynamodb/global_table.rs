@@ -32,7 +32,7 @@ use crate::finding::facts::copies::CopyFacts;
 use crate::history::{History, Key, Operation, Outcome};
 use crate::verdict::collector::Findings;
 use crate::verdict::interim::Interim;
-use crate::verdict::{Budget, Check, Report, judge_by_examining};
+use crate::verdict::{Budget, Check, Report};
 use access::Access;
 pub use access::{FINAL_READ, region};
 use figures::Figures;
@@ -56,9 +56,7 @@ impl Check for GlobalTable {
         NAME
     }
 
-    judge_by_examining!(with_interim);
-
-    fn examine_with(&self, history: &History<'_>, budget: &Budget, interim: &Interim<'_>) -> Report {
+    fn check(&self, history: &History<'_>, budget: &Budget, interim: &Interim<'_>) -> Report {
         let mut findings = Findings::new();
         let mut outline = self.whole.clone().unwrap_or_default();
         outline.add(history);

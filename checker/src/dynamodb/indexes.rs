@@ -31,7 +31,7 @@ use crate::history::{History, INDEX_READ, Operation};
 use crate::sensitivity::{AMID_WRITES, CONCURRENT, Sampled, Sensitivity, SensitivityPlan, tallies};
 use crate::verdict::collector::Findings;
 use crate::verdict::interim::Interim;
-use crate::verdict::{Budget, Check, Report, judge_by_examining};
+use crate::verdict::{Budget, Check, Report};
 use cursor::Skip;
 use entries::{Comparison, IndexRead, is_successful};
 pub use lag::WithIndexEntries;
@@ -267,9 +267,7 @@ impl Check for Indexes {
         "indexes"
     }
 
-    judge_by_examining!(with_interim);
-
-    fn examine_with(&self, history: &History<'_>, _budget: &Budget, interim: &Interim<'_>) -> Report {
+    fn check(&self, history: &History<'_>, _budget: &Budget, interim: &Interim<'_>) -> Report {
         interim.features.get_or_init(|| backfill::support(history));
         let mut report = self.find(history, Findings::new());
         report.notes.extend(backfill::note(history));

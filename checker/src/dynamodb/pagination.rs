@@ -24,7 +24,7 @@ use crate::finding::facts::dynamodb::page::{Comparison, CursorEffect, PageRule a
 use crate::history::{History, Key, Operation, TRANSACTION, objects_of};
 use crate::verdict::interim::Interim;
 use crate::verdict::summands::Counted;
-use crate::verdict::{Budget, Check, Report, judge_by_examining};
+use crate::verdict::{Budget, Check, Report};
 
 const PAGE_BYTES_MAX: usize = 1 << 20;
 
@@ -57,9 +57,7 @@ impl Check for Pagination {
         NAME
     }
 
-    judge_by_examining!(with_interim);
-
-    fn examine_with(&self, history: &History<'_>, _budget: &Budget, interim: &Interim<'_>) -> Report {
+    fn check(&self, history: &History<'_>, _budget: &Budget, interim: &Interim<'_>) -> Report {
         let written = written_keys(history);
         let paged = history.operations().iter().filter(|operation| is_paged(operation));
         let mut short_cursors = 0_u64;

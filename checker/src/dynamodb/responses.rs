@@ -108,7 +108,8 @@ use super::rule::{self, Inspection};
 use crate::anomaly::dynamodb::{ATTRIBUTE_NOT_REMOVED, ITEM_NOT_CREATED, WRONG_ERROR, WRONG_RETURN_VALUES};
 use crate::finding::facts::dynamodb::response::ResponseRule as Rule;
 use crate::history::{CONDITION_FAILED, History};
-use crate::verdict::{Budget, Check, Report, judge_by_examining};
+use crate::verdict::interim::Interim;
+use crate::verdict::{Budget, Check, Report};
 
 pub(super) struct Responses;
 
@@ -117,9 +118,7 @@ impl Check for Responses {
         "responses"
     }
 
-    judge_by_examining!();
-
-    fn examine(&self, history: &History<'_>, _budget: &Budget) -> Report {
+    fn check(&self, history: &History<'_>, _budget: &Budget, _: &Interim<'_>) -> Report {
         let operations = history.operations().iter().filter(|operation| operation.api().is_some());
         rule::apply(operations, |_, inspection| inspect(inspection)).report()
     }

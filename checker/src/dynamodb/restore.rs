@@ -30,8 +30,9 @@ use crate::finding::Op;
 use crate::finding::facts::copies::Restore;
 use crate::history::{History, Operation, Outcome};
 use crate::verdict::collector::Findings;
+use crate::verdict::interim::Interim;
 use crate::verdict::stats::Stat;
-use crate::verdict::{Budget, Check, Report, judge_by_examining};
+use crate::verdict::{Budget, Check, Report};
 pub(crate) use format::is_contents;
 pub use format::{BACKUP, Contents, RESTORE, RESTORE_STEP, Request, Source};
 use table::Restored;
@@ -101,9 +102,7 @@ impl Check for Restores {
         NAME
     }
 
-    judge_by_examining!();
-
-    fn examine(&self, history: &History<'_>, _budget: &Budget) -> Report {
+    fn check(&self, history: &History<'_>, _budget: &Budget, _: &Interim<'_>) -> Report {
         let writes = match Writes::new(history) {
             Ok(writes) => writes,
             Err(index) => {

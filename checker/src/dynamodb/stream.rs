@@ -29,8 +29,9 @@ use crate::finding::wording::{listed, shown};
 use crate::history::{History, Key, Operation, Outcome, POLL};
 use crate::sensitivity::{INDETERMINATE, Sampled, Sensitivity, SensitivityPlan, tallies};
 use crate::verdict::collector::Findings;
+use crate::verdict::interim::Interim;
 use crate::verdict::stats::Stat;
-use crate::verdict::{Budget, Check, Report, judge_by_examining};
+use crate::verdict::{Budget, Check, Report};
 pub use changes::CLOSING_AGAIN;
 use changes::{Delivery, Writes, finding};
 pub use record::{Change, StreamRecord};
@@ -184,9 +185,7 @@ impl Check for Stream {
         "stream"
     }
 
-    judge_by_examining!();
-
-    fn examine(&self, history: &History<'_>, _budget: &Budget) -> Report {
+    fn check(&self, history: &History<'_>, _budget: &Budget, _: &Interim<'_>) -> Report {
         Self::find(history, Findings::new())
     }
 

@@ -11,7 +11,8 @@ use super::rule;
 use crate::anomaly::dynamodb::WRONG_TTL;
 use crate::finding::facts::dynamodb::response::ResponseRule as Rule;
 use crate::history::{History, Key, Operation};
-use crate::verdict::{Budget, Check, Report, judge_by_examining};
+use crate::verdict::interim::Interim;
+use crate::verdict::{Budget, Check, Report};
 
 pub(super) struct Ttl;
 
@@ -45,9 +46,7 @@ impl Check for Ttl {
         "ttl"
     }
 
-    judge_by_examining!();
-
-    fn examine(&self, history: &History<'_>, _budget: &Budget) -> Report {
+    fn check(&self, history: &History<'_>, _budget: &Budget, _: &Interim<'_>) -> Report {
         let mut writes: FxHashMap<Option<&Key>, Vec<_>> = FxHashMap::default();
         for write in history.operations().iter().filter(|operation| operation.f() == "write") {
             writes.entry(write.key()).or_default().push((write, Expiry::of(write)));

@@ -6,7 +6,7 @@
 
 use serde_json::Value;
 
-use crate::anomaly::{Anomaly, Dependency};
+use crate::anomaly::Dependency;
 use crate::finding::{Facts, Finding};
 use crate::history::{Event, EventType, Process};
 use crate::model::descriptor::initial_value;
@@ -39,11 +39,7 @@ pub(super) fn swap_finding(finding: &mut Finding, initial: &Value) {
     if let Facts::Isolation(facts) = &mut finding.facts {
         facts.each_value(&mut |key, value| swap(key, value, initial));
     }
-    swap_dependencies(&mut finding.anomaly, initial);
-}
-
-pub(crate) fn swap_dependencies(anomaly: &mut Anomaly, initial: &Value) {
-    for Dependency { key, values, .. } in &mut anomaly.dependencies {
+    for Dependency { key, values, .. } in &mut finding.anomaly.dependencies {
         key.iter().for_each(|key| values.iter_mut().for_each(|value| swap(key, value, initial)));
     }
 }

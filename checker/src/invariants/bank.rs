@@ -37,8 +37,9 @@ use crate::finding::{Finding, Op};
 use crate::history::{History, Operation, Outcome};
 use crate::sensitivity::{Sensitivity, SensitivityPlan};
 use crate::verdict::collector::Findings;
+use crate::verdict::interim::Interim;
 use crate::verdict::stats::Stat;
-use crate::verdict::{Budget, Check, Report, judge_by_examining};
+use crate::verdict::{Budget, Check, Report};
 
 /// What each account holds.
 pub type Balances = BTreeMap<String, i64>;
@@ -210,9 +211,7 @@ impl Check for Bank {
         "bank"
     }
 
-    judge_by_examining!();
-
-    fn examine(&self, history: &History<'_>, _budget: &Budget) -> Report {
+    fn check(&self, history: &History<'_>, _budget: &Budget, _: &Interim<'_>) -> Report {
         let operations = history.operations();
         if let Some(operation) = malformed(operations) {
             return Report::undecided(format!("event {} is neither a read nor a transfer", operation.index));

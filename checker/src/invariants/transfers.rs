@@ -57,7 +57,7 @@ use std::borrow::Cow;
 use std::cell::Cell;
 use std::collections::BTreeSet;
 
-pub(crate) use blind_spots::{blind_spots, result_with_blind_spots};
+pub(crate) use blind_spots::blind_spots;
 use bounds::Bounds;
 use causes::{Causes, is_same_read, plain, quoted, reading};
 use problem::Problem;
@@ -76,7 +76,7 @@ use crate::sensitivity::{Sensitivity, SensitivityPlan};
 use crate::verdict::collector::Findings;
 use crate::verdict::interim::Interim;
 use crate::verdict::stats::Stat;
-use crate::verdict::{Budget, Check, CheckResult, Report};
+use crate::verdict::{Budget, Check, Report};
 
 /// The step limit of the search: a base amount, and an additional amount per transfer and strong read.
 const STEPS: (u64, u64) = (20_000_000, 1_000);
@@ -97,15 +97,7 @@ impl Check for Transfers {
         "transfers"
     }
 
-    fn judge(&self, history: &History<'_>, budget: &Budget) -> CheckResult {
-        result_with_blind_spots(self.examine(history, budget), history)
-    }
-
-    fn examine(&self, history: &History<'_>, budget: &Budget) -> Report {
-        self.examine_with(history, budget, &Interim::default())
-    }
-
-    fn examine_with(&self, history: &History<'_>, budget: &Budget, interim: &Interim<'_>) -> Report {
+    fn check(&self, history: &History<'_>, budget: &Budget, interim: &Interim<'_>) -> Report {
         let operations = history.operations();
         let Examined { mut findings, remainder, is_as_reported } =
             self.examine_operations(operations, budget, interim);

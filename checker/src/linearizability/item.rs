@@ -19,8 +19,6 @@
 //! Example, as (call, return): write 1 (1, 2), write 2 (3, 4), read 1 (5, 6). Value 1 must be current from 2 to 5, and
 //! the write of 2 must take effect between 3 and 4, so step 3 reports a conflict.
 //!
-//! [`window`] runs steps 1 to 4 on a history that is still growing, and discards the prefix that is final.
-//!
 //! The result is an order that can be replayed, or a [`Conflict`]: a few jobs that are suspected to contradict each
 //! other. [`super::counterexample::certificate`] turns a conflict into a certificate.
 //!

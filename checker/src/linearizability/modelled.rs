@@ -27,9 +27,10 @@
 //! A stack that is pushed to, and popped from the top:
 //!
 //! ```
-//! use growler_checker::history::{HistoryBuilder, Operation, Outcome};
+//! use growler_checker::history::{History, HistoryBuilder, Operation, Outcome};
 //! use growler_checker::linearizability::modelled::{Modelled, Names, Said, Vocabulary, VocabularyError, Weak};
 //! use growler_checker::model::Model;
+//! use growler_checker::verdict::interim::Interim;
 //! use growler_checker::verdict::{Budget, Check, Validity};
 //!
 //! struct Stack;
@@ -77,9 +78,10 @@
 //!     .invoke(0, "push", 2).ok(0, 2)
 //!     .invoke(1, "pop", ()).ok(1, 1)
 //!     .events();
-//! let result = Modelled::new(Stack).check(&events, &Budget::default());
-//! assert_eq!(result.valid, Validity::Invalid);
-//! assert_eq!(result.anomalies[0].ops, [0, 2, 4]);
+//! let report = Modelled::new(Stack).check(&History::new(&events)?, &Budget::default(), &Interim::default());
+//! assert_eq!(report.valid, Validity::Invalid);
+//! assert_eq!(report.findings[0].anomaly.ops, [0, 2, 4]);
+//! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 //!
 //! All three are needed: were either push free to happen at another moment, the pop would be right.
@@ -102,13 +104,13 @@ use std::collections::HashMap;
 use rustc_hash::FxHashMap;
 
 pub(crate) use semantics::hold_in_time;
-pub use semantics::{Names, Said, Said as Translation, Weak};
+pub use semantics::{Names, Said, Weak};
 pub use sensitivity::SingleFault;
 use serde_json::Value;
 
 use super::general::{Answer, END, Job, Limits};
 use super::merge::{CheckedObject, Span, merge};
-pub use super::precheck::{Fault, Unexplained, find as find_unexplained};
+pub use super::precheck::{Fault, Unexplained, find_unexplained};
 use super::{HistoryError, in_parallel, share};
 use crate::history::{self, Event, History, Key, Moment, Operation};
 use crate::provenance::ObjectKind;
@@ -116,7 +118,7 @@ use crate::sensitivity::{Sensitivity, SensitivityPlan};
 use crate::specification::register::Symbol;
 use crate::specification::{Model, NextSteps};
 use crate::verdict::interim::Interim;
-use crate::verdict::{Budget, Check, Report, Usage, judge_by_examining};
+use crate::verdict::{Budget, Check, Report, Usage};
 
 /// Maps the operations of a history to those of a model.
 pub trait Vocabulary: Model<Op: Send + Sync> + Send + Sync {
@@ -360,9 +362,7 @@ impl<V: Vocabulary> Check for Modelled<V> {
         "linearizable"
     }
 
-    judge_by_examining!(with_interim);
-
-    fn examine_with(&self, history: &History<'_>, budget: &Budget, interim: &Interim<'_>) -> Report {
+    fn check(&self, history: &History<'_>, budget: &Budget, interim: &Interim<'_>) -> Report {
         let objects = match self.objects(history) {
             Ok(objects) => objects,
             Err(error) => return Report::undecided(error.to_string()),

@@ -12,7 +12,7 @@ use crate::sensitivity::{
     AMID_WRITES, CONCURRENT, INDETERMINATE, NO_LATER_READ, Reason, Sampled, Sensitivity, SensitivityPlan,
     UNDECIDED, tallies,
 };
-use crate::verdict::{Budget, Check, Validity};
+use crate::verdict::{Budget, Check, Validity, validity_of};
 
 /// The step budget of a copy, per event. There are many copies, and with the budget of a whole history one mutation
 /// hidden behind hundreds of indeterminate writes would take minutes.
@@ -51,7 +51,7 @@ impl<F: Sync> Candidates<F> {
         let outcome = |fault: &&F| {
             let events = copy(fault);
             let steps = STEPS_AN_EVENT * events.len() as u64;
-            match check.check(&events, &Budget { steps, ..Budget::default() }).valid {
+            match validity_of(check, &events, &Budget { steps, ..Budget::default() }) {
                 Validity::Invalid => Ok(()),
                 Validity::Unknown => Err(&UNDECIDED),
                 Validity::Valid => Err(why(&events)),
@@ -98,7 +98,8 @@ pub(crate) fn copied<'o, 'h: 'o>(
 mod tests {
     use super::*;
     use crate::history::{History, HistoryBuilder};
-    use crate::verdict::CheckResult;
+    use crate::verdict::Report;
+    use crate::verdict::interim::Interim;
 
     /// Reports a violation if and only if its budget is at most that of a copy.
     struct Frugal;
@@ -108,12 +109,9 @@ mod tests {
             "frugal"
         }
 
-        fn judge(&self, history: &History<'_>, budget: &Budget) -> CheckResult {
+        fn check(&self, history: &History<'_>, budget: &Budget, _: &Interim<'_>) -> Report {
             let is_little = budget.steps <= STEPS_AN_EVENT * history.events().len() as u64;
-            CheckResult {
-                valid: if is_little { Validity::Invalid } else { Validity::Unknown },
-                ..CheckResult::valid()
-            }
+            Report { valid: if is_little { Validity::Invalid } else { Validity::Unknown }, ..Report::valid() }
         }
     }
 

@@ -9,7 +9,7 @@ use crate::history::{History, Outcome};
 use crate::sensitivity::{Sensitivity, SensitivityPlan};
 use crate::verdict::interim::Interim;
 use crate::verdict::summands::{Counted, Summands};
-use crate::verdict::{Budget, Check, Report, Validity, judge_by_examining};
+use crate::verdict::{Budget, Check, Report, Validity};
 
 /// A token as an integer that can be compared. `None` unless it fits in `i64` or `u64`.
 pub(super) fn token(value: &Value) -> Option<i128> {
@@ -37,10 +37,8 @@ impl<C: Check> Check for Fenced<C> {
         self.0.name()
     }
 
-    judge_by_examining!(with_interim);
-
-    fn examine_with(&self, history: &History<'_>, budget: &Budget, interim: &Interim<'_>) -> Report {
-        let mut report = self.0.examine_with(history, budget, interim);
+    fn check(&self, history: &History<'_>, budget: &Budget, interim: &Interim<'_>) -> Report {
+        let mut report = self.0.check(history, budget, interim);
         report_incomparable(history, &mut report, interim);
         report
     }

@@ -47,7 +47,8 @@ use crate::finding::facts::grant::GrantFacts;
 use crate::history::payload::lease_ms;
 use crate::history::{Event, History, Operation, Outcome, Process, by_key};
 use crate::verdict::collector::Findings;
-use crate::verdict::{Budget, Check, Report, Usage, judge_by_examining};
+use crate::verdict::interim::Interim;
+use crate::verdict::{Budget, Check, Report, Usage};
 
 const LEASE: Shape = Shape {
     expected: "{\"lease_ms\": n} with a positive integer",
@@ -90,9 +91,7 @@ impl Check for Leases {
         "leases"
     }
 
-    judge_by_examining!();
-
-    fn examine(&self, history: &History<'_>, _: &Budget) -> Report {
+    fn check(&self, history: &History<'_>, _: &Budget, _: &Interim<'_>) -> Report {
         let mut findings = Findings::new();
         let clock = Clock::new(history.events());
         let mut coverage = Coverage::default();

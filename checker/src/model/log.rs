@@ -31,7 +31,8 @@ use super::descriptor::{
 use crate::convergence::final_reads::{QuietPeriods, SETTLE};
 use crate::history::{History, Operation, POLL};
 use crate::verdict::collector::Findings;
-use crate::verdict::{Budget, Check, Report, Validity, judge_by_examining};
+use crate::verdict::interim::Interim;
+use crate::verdict::{Budget, Check, Report, Validity};
 use final_polls::{FinalPolls, is_read_to_end};
 use records::{APPEND, Log, acknowledged_offset, record};
 
@@ -90,9 +91,7 @@ impl Check for AppendOnly {
         NAME
     }
 
-    judge_by_examining!();
-
-    fn examine(&self, history: &History<'_>, _budget: &Budget) -> Report {
+    fn check(&self, history: &History<'_>, _budget: &Budget, _: &Interim<'_>) -> Report {
         let mut findings = Findings::new();
         let (mut logs, mut records, mut polled, mut unpolled, mut unfinished) = (0, 0, 0, 0, 0);
         let quiet = QuietPeriods::new(history.events(), SETTLE);

@@ -13,7 +13,8 @@ use crate::finding::Finding;
 use crate::finding::facts::grant::GrantFacts;
 use crate::history::{History, Outcome, ValueKey};
 use crate::verdict::collector::Findings;
-use crate::verdict::{Budget, Check, Report, Usage, judge_by_examining};
+use crate::verdict::interim::Interim;
+use crate::verdict::{Budget, Check, Report, Usage};
 
 const ID: Shape = Shape { expected: "an id other than null", fits: |_, value| !value.is_null() };
 
@@ -45,9 +46,7 @@ impl Check for UniqueIds {
         DESCRIPTOR.name
     }
 
-    judge_by_examining!();
-
-    fn examine(&self, history: &History<'_>, _: &Budget) -> Report {
+    fn check(&self, history: &History<'_>, _: &Budget, _: &Interim<'_>) -> Report {
         let operations = history.operations();
         let acknowledged = operations.iter().filter(|op| op.f() == "generate" && op.outcome() == Outcome::Ok);
         let (mut findings, mut examined) = (Findings::new(), 0);

@@ -138,21 +138,6 @@ fn overwritten_yet_read(
     spans.into_iter().filter(|&((key, _), span)| is_overwritten(key, span)).map(|((key, _), _)| key).min()
 }
 
-/// Checks part of a history that is still running, and returns the report and the inferred version orders. Lost writes are not
-/// diagnosed, because a missing write may yet reappear.
-pub(crate) fn examine_so_far(
-    level: &'static Level,
-    parsed: &ParsedHistory<'_>,
-    budget: &Budget,
-) -> (Report, Versions) {
-    let analysis = Analysis::new(level, parsed, Exclusions::default(), budget, None);
-    let mut reporter = Reporter::new(&analysis);
-    let prover = Prover { parsed, versions: &analysis.versions };
-    reporter.anomalies(prover, &analysis.anomalies);
-    reporter.cycles(prover, &analysis.cycles);
-    (reporter.report(&analysis), analysis.versions)
-}
-
 struct Reporter {
     findings: Findings,
     /// The causes of the direct anomalies that are reported.

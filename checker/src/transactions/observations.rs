@@ -439,11 +439,6 @@ impl<'h> ParsedHistory<'h> {
         keys
     }
 
-    /// The transaction and key of every read, including those whose result is unknown.
-    pub(crate) fn keys_read(&self) -> impl Iterator<Item = (u32, u32)> {
-        self.asked.iter().copied().chain(self.reads.iter().map(|read| (read.by, read.key)))
-    }
-
     pub(crate) fn operation(&self, transaction: u32) -> &Operation<'h> {
         &self.operations[transaction as usize]
     }

@@ -25,6 +25,7 @@ use crate::anomaly::{DUPLICATE_ELEMENT, FRACTURED_READ, INCOMPATIBLE_ORDER, LOST
 use crate::history::{Event, History, Operation, Outcome};
 use crate::linearizability::mutants::{Candidates, copied};
 use crate::sensitivity::{CHECK_IGNORED, LONG_FORK, Sensitivity, SensitivityPlan};
+use crate::verdict::interim::Interim;
 use crate::verdict::{Budget, Check, Validity};
 
 #[derive(Debug, Clone, Copy)]
@@ -46,7 +47,7 @@ pub(crate) fn measure(
     history: &History<'_>,
     plan: &SensitivityPlan<'_>,
 ) -> Option<Sensitivity> {
-    if check.judge(history, &Budget::default()).valid != Validity::Valid {
+    if check.check(history, &Budget::default(), &Interim::default()).valid != Validity::Valid {
         return None;
     }
     let operations = history.operations();

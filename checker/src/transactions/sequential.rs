@@ -31,7 +31,7 @@ use crate::linearizability::budget::{StepCost, shrinking_steps};
 use crate::verdict::collector::Findings;
 use crate::verdict::interim::Interim;
 use crate::verdict::stats::Stat;
-use crate::verdict::{Budget, Check, Report, Validity, judge_by_examining};
+use crate::verdict::{Budget, Check, Report, Validity};
 
 /// The most violations that are searched for.
 const MOST: usize = 10;
@@ -49,9 +49,7 @@ impl Check for Sequential {
         "sequential"
     }
 
-    judge_by_examining!(with_interim);
-
-    fn examine_with(&self, history: &History<'_>, budget: &Budget, interim: &Interim<'_>) -> Report {
+    fn check(&self, history: &History<'_>, budget: &Budget, interim: &Interim<'_>) -> Report {
         let objects = match self.0.objects(history) {
             Ok(objects) => objects,
             Err(error) => return Report::undecided(error.to_string()),

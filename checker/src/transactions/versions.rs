@@ -59,14 +59,6 @@ impl Versions {
         }
     }
 
-    /// The transactions that wrote or read the last `count` versions of each key that is true in `is_wanted`.
-    pub(crate) fn newest(&self, parsed: &ParsedHistory<'_>, is_wanted: &[bool], count: usize) -> Vec<u32> {
-        match self {
-            Self::Lists(lists) => lists.newest(parsed, is_wanted, count),
-            Self::Registers(registers) => registers.newest(parsed, is_wanted, count),
-        }
-    }
-
     /// Whether a read includes a write to its key: false if the write is definitely later, and `None` if that is unknown.
     pub(crate) fn shows(&self, parsed: &ParsedHistory<'_>, read: &Read, write: u32) -> Option<bool> {
         match self {

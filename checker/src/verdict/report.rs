@@ -52,17 +52,29 @@ impl Report {
     /// A valid report without findings or stats.
     #[must_use]
     pub fn valid() -> Self {
-        CheckResult::valid().into()
+        Self {
+            valid: Validity::Valid,
+            findings: Vec::new(),
+            unlisted: Vec::new(),
+            undiagnosed: BTreeMap::new(),
+            unknown: Vec::new(),
+            notes: Vec::new(),
+            unchecked: None,
+            stats: BTreeMap::new(),
+            facets: None,
+            reach: Vec::new(),
+            usage: None,
+        }
     }
 
     /// The report of a check that could not decide anything: its validity is unknown, for the reason `why`.
     #[must_use]
     pub fn undecided(why: impl Into<String>) -> Self {
-        CheckResult::undecided(why).into()
+        Self { valid: Validity::Unknown, unknown: vec![why.into()], ..Self::valid() }
     }
 
     /// Fills in the prose explanation of each listed finding, from the operations of `history`. Call this last and only once.
-    pub(crate) fn explain(&mut self, history: &History<'_>) {
+    pub fn explain(&mut self, history: &History<'_>) {
         if !self.findings.is_empty() {
             let text = Narrator::new(history.operations());
             self.findings.iter_mut().for_each(|finding| finding.explain(&text));
@@ -87,14 +99,6 @@ impl Report {
         }
         result.annotate(&self.findings, &self.notes, self.unchecked.as_deref());
         result
-    }
-
-    /// Writes the explanation of each finding from `history`, and converts the report to what
-    /// [`Check::judge`](super::Check::judge) returns.
-    #[must_use]
-    pub fn into_result(mut self, history: &History<'_>) -> CheckResult {
-        self.explain(history);
-        self.view()
     }
 }
 

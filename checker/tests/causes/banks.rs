@@ -14,6 +14,7 @@ use rand::{RngExt, SeedableRng};
 use serde_json::{Value, json};
 
 use crate::causes::support::{assert_cause, assert_not_hidden, evaluated, evaluated_with};
+use crate::support::CheckEvents;
 
 const ACCOUNTS: usize = 6;
 const ROUNDS: usize = 30;
@@ -29,6 +30,7 @@ enum Cause {
 }
 
 use Cause::{FailedApplied, HalfApplied, Lost, Stale, Torn, Twice};
+use growler_checker::verdict::interim::Interim;
 
 const CAUSES: [(Cause, &str); 6] = [
     (Stale, "stale-read"),
@@ -284,8 +286,10 @@ fn all_checks_give_one_cause_the_same_name() {
     ] {
         let events = written(text);
         let history = History::new(&events).unwrap();
-        let found: Vec<_> =
-            checks.iter().flat_map(|check| check.examine(&history, &Budget::default()).findings).collect();
+        let found: Vec<_> = checks
+            .iter()
+            .flat_map(|check| check.check(&history, &Budget::default(), &Interim::default()).findings)
+            .collect();
         assert_eq!(found.len(), reporting, "{text}: {found:#?}");
         assert!(
             found.iter().all(|one| one.name() == name && one.cause == found[0].cause),
@@ -387,7 +391,7 @@ fn more_steps_never_lose_a_refutation() {
     {
         let events = written(text);
         let is_refuted = |steps| {
-            !Transfers::default().check(&events, &Budget { steps, ..Budget::default() }).anomalies.is_empty()
+            !Transfers::default().report(&events, &Budget { steps, ..Budget::default() }).findings.is_empty()
         };
         let answers: Vec<bool> = (0..1_000).map(is_refuted).collect();
         assert!(answers.is_sorted() && answers[999], "{text}: {answers:?}");

@@ -8,6 +8,7 @@ use growler_checker::{Options, anomaly};
 use serde_json::json;
 
 use super::support::evaluated;
+use crate::support::Anomalies;
 
 /// Keeps what a caller has who stops waiting after the first violation.
 #[derive(Default)]
@@ -55,8 +56,8 @@ fn a_refutation_is_reported_before_its_cause() {
 #[test]
 fn a_stale_read_of_a_set_with_removes_gets_a_minimal_proof_in_few_steps() {
     let evaluation = evaluated("set", "linearizable", &stale_set());
-    let result = &evaluation.checks()["linearizable"];
-    let [found] = &result.anomalies[..] else { panic!("{result:?}") };
+    let result = &evaluation.reports["linearizable"];
+    let [found] = &result.anomalies()[..] else { panic!("{result:?}") };
     assert_eq!((found.kind.as_str(), found.ops.len(), found.irreducible), ("stale-read", 2, true));
     assert!(result.stats["certificate_steps"].as_u64().unwrap() < 10_000, "{result:?}");
     assert_eq!(result.stats["certificates_confirmed"], 1);

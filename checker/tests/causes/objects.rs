@@ -262,7 +262,7 @@ fn every_cause_is_counted_and_a_late_name_is_listed() {
     ] {
         let faults: Vec<Fault> = std::iter::repeat_n(many, 70).chain([last]).collect();
         let evaluation = evaluated(model, "linearizable", &history(model, 3, &faults, 0));
-        let result = &evaluation.checks()["linearizable"];
+        let result = &evaluation.reports["linearizable"];
         assert_eq!(
             [name, last_name].map(|name| result.stats.get(name)?.as_u64()),
             [Some(70), Some(1)],

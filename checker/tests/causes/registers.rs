@@ -479,7 +479,7 @@ fn many_findings_of_one_name_hide_no_other_on_their_key() {
 
     let aborted = (1..=200).fold(new(), |history, n| history.invoke(0, "write", n).fail(0).read(1, n));
     let evaluation = evaluated("register", "linearizable", &aborted.events());
-    let unknown = &evaluation.checks()["linearizable"].unknown;
+    let unknown = &evaluation.reports["linearizable"].unknown;
     assert_eq!(
         unknown,
         &["the object: too many outcomes of writes are wrong to check the rest for other anomalies"]

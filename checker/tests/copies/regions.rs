@@ -2,7 +2,7 @@
 
 use growler_checker::history::{Consistency, Event, EventType, HistoryBuilder, Process};
 use growler_checker::infer_model;
-use growler_checker::verdict::{CheckResult, Validity};
+use growler_checker::verdict::{Report, Validity};
 use serde_json::{Value, json};
 
 use super::{check, names};
@@ -31,7 +31,7 @@ fn history(text: &str) -> Vec<Event> {
     history.events()
 }
 
-fn run(text: &str) -> CheckResult {
+fn run(text: &str) -> Report {
     check("global-table", &history(text))
 }
 
@@ -67,7 +67,7 @@ fn each_anomaly_has_its_name() {
 
 #[test]
 fn a_loss_matches_no_milder_name_and_a_stale_read_no_loss() {
-    let all = |text| run(text).names(0).collect::<Vec<_>>().join(" ");
+    let all = |text| run(text).findings[0].names().collect::<Vec<_>>().join(" ");
     assert_eq!(all("Aw1 Aw2 AF2 BF1"), "replicated-write-lost");
     assert_eq!(all("Aw1 A?- Br1 Br- Br1"), "stale-read");
     assert_eq!(all("Aw1 Aw2 Ar1 Af2 Bf2"), "stale-read");
@@ -107,7 +107,7 @@ fn unproven_convergence_is_unknown() {
 
 #[test]
 fn a_finding_cites_only_what_it_needs() {
-    let found = run("Aw1 Ar1 Cw5 Br1 Bw- Cr5 Br1 Br1").anomalies.remove(0);
+    let found = run("Aw1 Ar1 Cw5 Br1 Bw- Cr5 Br1 Br1").findings.remove(0).anomaly;
     assert_eq!(found.ops, [0, 6, 8, 12]);
     for part in [
         "On key k, process 0 wrote 1",

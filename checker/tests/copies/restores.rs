@@ -5,7 +5,7 @@ use std::time::Duration;
 use growler_checker::dynamodb::restore::{Contents, Request, Source};
 use growler_checker::history::HistoryBuilder;
 use growler_checker::infer_model;
-use growler_checker::verdict::{CheckResult, Validity};
+use growler_checker::verdict::{Report, Validity};
 use serde_json::{Value, json};
 
 use super::{check, names};
@@ -31,7 +31,7 @@ fn restore(history: HistoryBuilder, request: Request, items: &Value, index: &Val
     history.invoke(0, "restore", request.to_value()).ok(0, contents.to_value())
 }
 
-fn run(request: Request, items: &Value) -> CheckResult {
+fn run(request: Request, items: &Value) -> Report {
     check("restore", &restore(writes(), request, items, items).events())
 }
 
@@ -89,7 +89,7 @@ fn another_finding_does_not_hide_a_transaction_that_an_absence_tears() {
 
 #[test]
 fn a_finding_says_what_was_expected() {
-    let found = run(at(6, 1), &json!([["a", 3], ["b", 2]])).anomalies.remove(0);
+    let found = run(at(6, 1), &json!([["a", 3], ["b", 2]])).findings.remove(0).anomaly;
     assert_eq!((found.key, found.ops), (Some("a".into()), vec![8, 12]));
     for part in ["process 0 wrote 3", "restored the table as of 0.006 s", "between 0.005 s and 0.007 s: 2."] {
         assert!(found.explanation.contains(part), "{}", found.explanation);

@@ -3,13 +3,16 @@
 use std::collections::BTreeSet;
 
 use growler_checker::dynamodb::add_checks;
-use growler_checker::dynamodb::diagnosis::diagnose;
+use growler_checker::dynamodb::diagnosis::diagnose_findings;
 use growler_checker::dynamodb::indexes::Indexes;
 use growler_checker::finding::Finding;
 use growler_checker::history::{Event, History};
-use growler_checker::verdict::{Budget, Check, CheckResult, Validity};
+use growler_checker::verdict::interim::Interim;
+use growler_checker::verdict::{Budget, Check, Report, Validity};
 use growler_checker::{Evaluation, Options, checks_for, default_promise, evaluate};
 use serde_json::{Value, json};
+
+use crate::support::{Anomalies, CheckEvents};
 
 /// A successful operation on the key `g0/01`, as its completion's line.
 pub(crate) fn op(api: &str, f: &str, value: impl Into<Value>) -> Value {
@@ -66,23 +69,29 @@ pub(crate) fn evaluated(model: &str, ops: &[Value], strict: bool) -> Evaluation 
     evaluation
 }
 
-/// The released way: each check's result, and then its diagnosis.
-fn check(model: &str, ops: &[Value], strict: bool) -> Vec<CheckResult> {
+/// Each check's report with its diagnosis, without the other steps of an evaluation.
+fn check(model: &str, ops: &[Value], strict: bool) -> Vec<Report> {
     let events = events(ops);
     let history = History::new(&events).unwrap();
     let mut checks = checks_for(model, default_promise(model)).unwrap();
     add_checks(&mut checks, &history, strict);
-    let mut results: Vec<_> = checks.iter().map(|check| check.judge(&history, &Budget::default())).collect();
-    results.iter_mut().for_each(|result| diagnose(&history, result));
-    results
+    let diagnosed = |mut report: Report| {
+        diagnose_findings(&history, &mut report.findings);
+        report.explain(&history);
+        report
+    };
+    checks
+        .iter()
+        .map(|check| diagnosed(check.check(&history, &Budget::default(), &Interim::default())))
+        .collect()
 }
 
 #[track_caller]
 pub(crate) fn expect(names: &str, model: &str, ops: &[Value]) {
-    let evaluated = evaluated(model, ops, false).checks().into_values().collect();
+    let evaluated = evaluated(model, ops, false).reports.into_values().collect();
     for results in [evaluated, check(model, ops, false)] {
         let found: BTreeSet<_> =
-            results.iter().flat_map(|result| &result.anomalies).map(|one| one.kind.as_str()).collect();
+            results.iter().flat_map(Report::anomalies).map(|one| one.kind.as_str()).collect();
         assert_eq!(found, names.split_whitespace().collect(), "{results:#?}");
         assert!(results.iter().all(|result| result.unknown.is_empty()), "{results:#?}");
     }
@@ -119,7 +128,7 @@ fn findings_about_items_are_named_after_their_cause() {
 #[test]
 fn a_renamed_finding_keeps_its_general_name() {
     let results = check("register", &[put(1), op("Query", "read", ()), get(1)], false);
-    assert_eq!(results[0].names(0).collect::<Vec<_>>(), ["skipped-item", "stale-read"]);
+    assert_eq!(results[0].findings[0].names().collect::<Vec<_>>(), ["skipped-item", "stale-read"]);
 }
 
 #[test]
@@ -172,7 +181,7 @@ fn findings_about_transactions_are_named_after_their_cause() {
     // An excerpt of a long list shows the duplicate.
     let mut ops: Vec<_> = (1..=9).map(|element| with(append(element), "api", "UpdateItem")).collect();
     ops.push(read(&[1, 2, 2, 3, 4, 5, 6, 7, 8, 9]));
-    let explanation = &check("list-append", &ops, false)[0].anomalies[0].explanation;
+    let explanation = &check("list-append", &ops, false)[0].findings[0].anomaly.explanation;
     assert!(explanation.contains("[1, 2, 2, 3, 4, …]"), "{explanation}");
 }
 
@@ -272,7 +281,7 @@ fn an_entry_that_later_writes_overtook_is_named_with_the_lag_that_fails_it() {
         let mut events = events(&[write(first), write(second), read.clone(), read]);
         events.iter_mut().for_each(|event| event.time = event.index * 1_600_000_000);
         events[6].value = json!(["deadline"]).into();
-        let result = Indexes::new(false).judge(&History::new(&events).unwrap(), &Budget::default());
+        let result = Indexes::new(false).report(&events, &Budget::default());
         assert_eq!(result.valid, Validity::Unknown);
         result.unknown.concat()
     };
@@ -313,7 +322,7 @@ fn an_item_that_vanishes_while_it_moves_is_a_warning_unless_strict() {
     let ops = |pages| [put(1), with(put(2), "type", "info"), with(index_read("lsi", &[]), "value", pages)];
     let counts = |pages, strict| {
         let result = check("register", &ops(pages), strict).pop().unwrap();
-        (result.warnings().count(), result.anomalies.len())
+        (result.notes.len(), result.findings.len())
     };
     assert_eq!(
         [counts(json!([[]]), false), counts(json!([[]]), true), counts(json!([[], []]), true)],

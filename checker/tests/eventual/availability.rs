@@ -5,17 +5,18 @@ use std::time::Duration;
 
 use growler_checker::convergence::availability::{Availability, Floor};
 use growler_checker::history::{Event, EventType, Process};
-use growler_checker::verdict::{Budget, Check, CheckResult, Validity};
+use growler_checker::verdict::{Budget, Check, Report, Validity};
 use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
 use serde_json::{Value, json};
 
 use crate::oracle_scale::{required, sample};
+use crate::support::{Anomalies, CheckEvents};
 
 const NODES: [&str; 5] = ["n1", "n2", "n3", "n4", "n5"];
 
-fn judge(events: &[Event], floor: Floor) -> CheckResult {
-    Availability { floor: Some(floor) }.check(events, &Budget::default())
+fn judge(events: &[Event], floor: Floor) -> Report {
+    Availability { floor: Some(floor) }.report(events, &Budget::default())
 }
 
 fn floor(share: f64) -> Floor {
@@ -56,12 +57,12 @@ fn each_side_of_a_partition_must_reach_the_floor() {
     let events = in_order(events);
     let result = judge(&events, floor(0.75));
     let found: Vec<_> = result
-        .anomalies
+        .anomalies()
         .iter()
         .map(|anomaly| (anomaly.kind.as_str(), &anomaly.ops, &anomaly.context))
         .collect();
     assert_eq!(found, [("unavailable", &vec![1, 5, 9], &vec![0])]);
-    assert!(result.anomalies[0].explanation.contains("n1+n2 served 7 of 10"), "{result:#?}");
+    assert!(result.findings[0].anomaly.explanation.contains("n1+n2 served 7 of 10"), "{result:#?}");
     assert_eq!(judge(&events, floor(0.7)).valid, Validity::Valid);
     let settled = json!({
         "majority": {"operations": 10, "served": 10},
@@ -76,7 +77,7 @@ fn each_side_of_a_partition_must_reach_the_floor() {
     );
     let unnoticed = judge(&events, Floor { after: Duration::from_secs(3), ..floor(0.75) });
     assert_eq!((unnoticed.valid, &unnoticed.stats["judged_sides"]), (Validity::Unknown, &json!(0)));
-    let measured = Availability::default().check(&events, &Budget::default());
+    let measured = Availability::default().report(&events, &Budget::default());
     assert_eq!(measured.valid, Validity::Valid);
     assert_eq!(measured.stats["seconds"], json!([[3, "n1", "n1+n2", 10, 7], [3, "n4", "n3+n4+n5", 10, 10]]));
     assert_eq!(judge(&events[2..], floor(0.75)).valid, Validity::Unknown, "that is no history");
@@ -232,11 +233,11 @@ fn counts_what_the_definition_counts() {
         assert_eq!(result.stats["judged_sides"], json!(counts.len()), "seed {seed}");
         let short =
             counts.values().filter(|&&(all, served)| (served as f64) < floor.share * all as f64).count();
-        assert_eq!(result.anomalies.len(), short.min(10), "seed {seed}");
+        assert_eq!(result.findings.len(), short.min(10), "seed {seed}");
         for ((_, side), (all, served)) in &counts {
             let told = format!("the side {side} served {served} of {all}");
             let is_short = (*served as f64) < floor.share * *all as f64;
-            let is_told = result.anomalies.iter().any(|anomaly| anomaly.explanation.contains(&told));
+            let is_told = result.anomalies().iter().any(|anomaly| anomaly.explanation.contains(&told));
             assert!(is_told || !is_short || short > 10, "seed {seed}: {told}");
         }
         judged += counts.len();

@@ -9,21 +9,23 @@ use growler_checker::convergence::set_full::SetFull;
 use growler_checker::convergence::siblings::Siblings;
 use growler_checker::history::Rules;
 use growler_checker::history::{Event, EventType, HistoryBuilder, Process};
-use growler_checker::verdict::{Budget, Check, CheckResult, Validity};
+use growler_checker::verdict::{Budget, Check, Report, Validity};
 use serde_json::{Value, json};
+
+use crate::support::{Anomalies, CheckEvents};
 
 const LWW: Rules = Rules { lww: true, ordered_writes: false };
 const SIBLINGS: Rules = Rules { lww: false, ordered_writes: false };
 
-fn judge(check: &dyn Check, history: HistoryBuilder) -> CheckResult {
-    check.check(&history.events(), &Budget::default())
+fn judge(check: &dyn Check, history: HistoryBuilder) -> Report {
+    check.report(&history.events(), &Budget::default())
 }
 
 /// The kinds of anomaly that a check finds.
 fn kinds(check: &dyn Check, history: HistoryBuilder) -> Vec<String> {
     let result = judge(check, history);
-    assert_eq!(result.valid == Validity::Invalid, !result.anomalies.is_empty());
-    result.anomalies.into_iter().map(|anomaly| anomaly.kind).collect()
+    assert_eq!(result.valid == Validity::Invalid, !result.findings.is_empty());
+    result.anomalies().into_iter().map(|anomaly| anomaly.kind).collect()
 }
 
 /// What the last answer says of its versions: `n1/1:2|n2/1:1`, a clock, the nanoseconds of a timestamp of n1.
@@ -107,12 +109,12 @@ fn an_open_write_explains_a_replica_that_names_no_versions() {
         bare(holds(history, "n1", vec![1], "n1/1:1", json!({"n1/1": 1}), 0), "n2", elements)
     };
     let open = judge(&convergence(), end(added.clone().invoke(1, "add", 2), vec![1, 2]));
-    assert_eq!((open.valid, open.anomalies.len()), (Validity::Unknown, 0), "{open:?}");
+    assert_eq!((open.valid, open.findings.len()), (Validity::Unknown, 0), "{open:?}");
     assert_eq!(kinds(&convergence(), end(added.invoke(1, "add", 2), vec![])), ["diverged"]);
     // A value that was seen before is no proof if an open write may have brought it again.
     let again = HistoryBuilder::new().write(0, 5).read(0, 5).write(0, 7).invoke(1, "write", 5);
     let result = judge(&convergence(), bare(bare(again, "n1", 7), "n2", 5));
-    assert_eq!((result.valid, result.anomalies.len()), (Validity::Unknown, 0), "{result:?}");
+    assert_eq!((result.valid, result.findings.len()), (Validity::Unknown, 0), "{result:?}");
     let once = HistoryBuilder::new().invoke(1, "write", 5).read(0, 5).write(0, 7);
     assert_eq!(kinds(&convergence(), bare(bare(once, "n1", 7), "n2", 5)), ["diverged"]);
 }
@@ -149,9 +151,9 @@ fn an_open_addition_explains_its_own_element_and_no_other() {
         judge(&Convergence::new(rules), bare(bare(history, "n1", one.to_vec()), "n2", other.to_vec()))
     };
     let added = HistoryBuilder::new().on("s").invoke(0, "add", 1).ok(0, 1).invoke(1, "add", 2);
-    let kinds = |result: &CheckResult| result.anomalies.iter().map(|a| a.kind.clone()).collect::<Vec<_>>();
+    let kinds = |result: &Report| result.anomalies().iter().map(|a| a.kind.clone()).collect::<Vec<_>>();
     let own = answer(added.clone(), &[1], &[1, 2], SIBLINGS);
-    assert_eq!((own.valid, own.anomalies.len()), (Validity::Unknown, 0), "{own:?}");
+    assert_eq!((own.valid, own.findings.len()), (Validity::Unknown, 0), "{own:?}");
     let others = answer(added.clone(), &[1], &[2], SIBLINGS);
     assert_eq!(kinds(&others), ["diverged"]);
     // Where a list is written as a whole and a timestamp decides, the open addition may have come without 1;
@@ -159,7 +161,7 @@ fn an_open_addition_explains_its_own_element_and_no_other() {
     // and where elements are removed, it may bring one back.
     let removed = HistoryBuilder::new().on("s").invoke(0, "add", 1).ok(0, 1).invoke(0, "remove", 1).ok(0, 1);
     let removed = answer(removed.invoke(1, "add", 2), &[], &[1], SIBLINGS);
-    assert_eq!((removed.valid, removed.anomalies.len()), (Validity::Unknown, 0), "{removed:?}");
+    assert_eq!((removed.valid, removed.findings.len()), (Validity::Unknown, 0), "{removed:?}");
 }
 
 #[test]
@@ -189,7 +191,7 @@ fn long_lists_that_differ_are_told_by_what_they_lack() {
     let of = |ones: Vec<u64>, others: Vec<u64>| {
         let history = holds(history.clone(), "n1", ones, "n1/1:2", json!({"n1/1": 2}), 0);
         let history = holds(history, "n2", others, "n1/1:1", json!({"n1/1": 1}), 0);
-        judge(&convergence(), history).anomalies.remove(0).explanation
+        judge(&convergence(), history).findings.remove(0).anomaly.explanation
     };
     assert_eq!(
         of(list(12), list(9)),
@@ -418,7 +420,7 @@ fn what_was_added_to_a_cart_stays_unless_removed() {
         judge(&Siblings::default(), says(cart.clone().read(1, elements), "n1/1:2", clock, 0))
     };
     assert_eq!(shown(&cart, json!([1, 2]), json!({"n1/1": 2})).valid, Validity::Valid);
-    assert_eq!(shown(&cart, json!([2]), json!({"n1/1": 2})).anomalies[0].kind, "sibling-lost");
+    assert_eq!(shown(&cart, json!([2]), json!({"n1/1": 2})).findings[0].anomaly.kind, "sibling-lost");
     assert_eq!(shown(&cart, json!([]), json!({})).valid, Validity::Valid, "it is behind");
     let removed = says(cart.clone().invoke(0, "remove", 1).ok(0, 1), "n2/1:1", json!({"n2/1": 1}), 0);
     assert_eq!(shown(&removed, json!([2]), json!({"n1/1": 2})).valid, Validity::Valid);
@@ -464,8 +466,8 @@ fn what_is_no_history_is_not_judged() {
         &SetFull::eventual(),
     ];
     for check in checks {
-        assert_eq!(check.check(&events, &Budget::default()).valid, Validity::Unknown, "{}", check.name());
-        let nothing = check.check(&[], &Budget::default()).valid;
+        assert_eq!(check.report(&events, &Budget::default()).valid, Validity::Unknown, "{}", check.name());
+        let nothing = check.report(&[], &Budget::default()).valid;
         assert_eq!(nothing == Validity::Valid, check.name() != "set-full", "{}", check.name());
     }
 }

@@ -8,7 +8,7 @@ use growler_checker::convergence::resurrection::Resurrection;
 use growler_checker::convergence::siblings::Siblings;
 use growler_checker::history::Rules;
 use growler_checker::history::{Event, EventType, Process};
-use growler_checker::verdict::{Budget, Check, CheckResult, Validity};
+use growler_checker::verdict::{Budget, Check, Report, Validity};
 use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
 
@@ -18,6 +18,7 @@ use crate::eventual::rules_of_siblings::{Counts, siblings};
 use crate::eventual::simulated::{Flaws, Plan, history};
 use crate::eventual::undressed::undress;
 use crate::oracle_scale::{required, sample};
+use crate::support::{Anomalies, CheckEvents};
 
 const SETTLE: Duration = Duration::from_secs(1);
 
@@ -81,7 +82,7 @@ fn expected(events: &[Event], rules: Rules) -> Expected {
     all
 }
 
-fn counted(result: &CheckResult) -> Counts {
+fn counted(result: &Report) -> Counts {
     let kinds = [
         "diverged",
         "lost-write",
@@ -112,10 +113,10 @@ fn checks(rules: Rules) -> Vec<Box<dyn Check>> {
     checks
 }
 
-fn compare(name: &str, events: &[Event], rules: Rules) -> Vec<CheckResult> {
+fn compare(name: &str, events: &[Event], rules: Rules) -> Vec<Report> {
     let (expected, lww) = (expected(events, rules), rules.lww);
-    let results: Vec<CheckResult> =
-        checks(rules).iter().map(|check| check.check(events, &Budget::default())).collect();
+    let results: Vec<Report> =
+        checks(rules).iter().map(|check| check.report(events, &Budget::default())).collect();
     let show =
         || events.iter().map(|e| serde_json::to_string(e).expect("JSON")).collect::<Vec<_>>().join("\n");
     let third = if lww { expected.lww.clone() } else { expected.siblings.clone() };
@@ -126,7 +127,7 @@ fn compare(name: &str, events: &[Event], rules: Rules) -> Vec<CheckResult> {
         let invalid = !counted(result).is_empty();
         assert_eq!(result.valid == Validity::Invalid, invalid, "{name}");
         let invoked = |index: &u64| events[*index as usize].kind == EventType::Invoke;
-        assert!(result.anomalies.iter().all(|anomaly| anomaly.ops.iter().all(invoked)), "{name}");
+        assert!(result.anomalies().iter().all(|anomaly| anomaly.ops.iter().all(invoked)), "{name}");
     }
     // `write_order` tests when writes that only real time would call lost leave the result unknown.
     let may_lack_proof = results[0].stats.contains_key("needs_ordered_writes");

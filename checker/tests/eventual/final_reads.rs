@@ -7,6 +7,8 @@ use serde_json::{Value, json};
 
 use Validity::{Invalid, Unknown, Valid};
 
+use crate::support::CheckEvents;
+
 /// Checks a set to which 1 was added at second 0, followed by these reads and events of the nemesis.
 fn validity(steps: &[Value]) -> Validity {
     let add = json!({"time": 0, "process": 9, "f": "add", "value": 1});
@@ -21,7 +23,7 @@ fn validity(steps: &[Value]) -> Validity {
             events.push(serde_json::from_str::<Event>(&event.to_string()).expect("an event"));
         }
     }
-    Convergence::new(Rules::default()).check(&events, &Budget::default()).valid
+    Convergence::new(Rules::default()).report(&events, &Budget::default()).valid
 }
 
 fn read(second: u64, process: u64, elements: &[u64]) -> Value {

@@ -9,10 +9,12 @@ use growler_checker::history::Rules;
 use growler_checker::verdict::{Budget, Check};
 use serde_json::json;
 
+use crate::support::{Anomalies, CheckEvents};
+
 /// The sentence of the first anomaly.
 fn told(check: &dyn Check, history: HistoryBuilder) -> String {
-    let mut result = check.check(&history.on("k").events(), &Budget::default());
-    result.anomalies.remove(0).explanation
+    let mut result = check.report(&history.on("k").events(), &Budget::default());
+    result.findings.remove(0).anomaly.explanation
 }
 
 fn added(history: HistoryBuilder) -> HistoryBuilder {
@@ -78,6 +80,6 @@ fn what_is_back_is_told_by_who_deleted_it_and_who_read_it() {
 fn without_times_operations_are_told_by_their_events() {
     let mut events = added(HistoryBuilder::new().on("k")).read(2, json!([])).events();
     events.iter_mut().for_each(|event| event.time = 0);
-    let result = SetFull::linearizable().check(&events, &Budget::default());
-    assert!(result.anomalies[0].explanation.contains("(events 2 to 3)"), "{:?}", result.anomalies);
+    let result = SetFull::linearizable().report(&events, &Budget::default());
+    assert!(result.findings[0].anomaly.explanation.contains("(events 2 to 3)"), "{:?}", result.anomalies());
 }

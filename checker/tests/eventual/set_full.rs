@@ -6,13 +6,14 @@ use growler_checker::convergence::replicas::Convergence;
 use growler_checker::convergence::set_full::SetFull;
 use growler_checker::history::Rules;
 use growler_checker::history::{Event, EventType, HistoryBuilder, Process};
-use growler_checker::verdict::{Budget, Check, CheckResult, Validity};
+use growler_checker::verdict::{Budget, Check, Report, Validity};
 use rand::rngs::ChaCha8Rng;
 use rand::{Rng, RngExt, SeedableRng};
 use serde_json::{Value, json};
 
 use crate::eventual::reading::{Op, Out, keys};
 use crate::oracle_scale::{required, sample};
+use crate::support::{Anomalies, CheckEvents};
 
 /// What Jepsen's checker tracks of an element: (position, time) of each.
 #[derive(Default, Clone, Debug)]
@@ -162,7 +163,7 @@ pub(super) fn slowed(events: Vec<Event>, factor: u64) -> Vec<Event> {
     events.into_iter().map(|event| Event { time: event.time * factor, ..event }).collect()
 }
 
-fn count(result: &CheckResult, name: &str) -> u64 {
+fn count(result: &Report, name: &str) -> u64 {
     result.stats.get(name).and_then(Value::as_u64).unwrap_or(0)
 }
 
@@ -173,7 +174,7 @@ fn says_what_jepsen_says() {
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
         let events = slowed(random(&mut rng), factor);
         let expected = keys(&events).values().next().map(|ops| jepsen(ops)).unwrap_or_default();
-        let result = SetFull::eventual().check(&events, &Budget::default());
+        let result = SetFull::eventual().report(&events, &Budget::default());
         // Lost elements that nobody can have added are told apart here.
         let found = Jepsen {
             attempts: count(&result, "attempts"),
@@ -207,7 +208,7 @@ fn says_what_jepsen_says() {
             Validity::Valid
         };
         assert_eq!(result.valid, valid, "{seed} {result:#?}");
-        let strict = SetFull::linearizable().check(&events, &Budget::default());
+        let strict = SetFull::linearizable().report(&events, &Budget::default());
         assert_eq!(count(&strict, "stale-element"), found.stale, "{seed}");
         seen[valid as usize] += 1;
         seen[3] += u64::from(found.stale > 0);
@@ -227,8 +228,8 @@ fn in_the_end(held: [Value; 3], before: impl FnOnce(HistoryBuilder) -> HistoryBu
 }
 
 fn lost(history: HistoryBuilder) -> Vec<Vec<u64>> {
-    let result = SetFull::eventual().check(&history.events(), &Budget::default());
-    let lost = result.anomalies.into_iter().filter(|anomaly| anomaly.kind == "lost-element");
+    let result = SetFull::eventual().report(&history.events(), &Budget::default());
+    let lost = result.anomalies().into_iter().filter(|anomaly| anomaly.kind == "lost-element");
     lost.map(|anomaly| anomaly.ops).collect()
 }
 
@@ -245,8 +246,8 @@ fn an_element_that_no_replica_holds_is_lost_although_a_read_had_merged_it() {
         "that replicas differ is told by convergence"
     );
     let diverged = Convergence::new(Rules::default());
-    let result = diverged.check(&in_the_end(one, |set| set).events(), &Budget::default());
-    assert_eq!((result.valid, result.anomalies[0].kind.as_str()), (Validity::Invalid, "diverged"));
+    let result = diverged.report(&in_the_end(one, |set| set).events(), &Budget::default());
+    assert_eq!((result.valid, result.findings[0].anomaly.kind.as_str()), (Validity::Invalid, "diverged"));
     // Who tried to remove it may have done so; and so may a fault that is still in force keep it away.
     let removed = |set: HistoryBuilder| set.invoke(5, "remove", 2).info(5);
     assert_eq!(lost(in_the_end(none.clone(), removed)), [[0; 2]; 0]);
@@ -256,8 +257,8 @@ fn an_element_that_no_replica_holds_is_lost_although_a_read_had_merged_it() {
     let value = json!({"grudge": {"n1": ["n2", "n3"]}, "targets": ["n1"]});
     events.insert(4, Event::new(Process::Nemesis, EventType::Info, "partition", value));
     events.iter_mut().zip(0..).for_each(|(event, index)| event.index = index);
-    let result = SetFull::eventual().check(&events, &Budget::default());
-    assert_eq!(result.valid, Validity::Valid, "{:?}", result.anomalies);
+    let result = SetFull::eventual().report(&events, &Budget::default());
+    assert_eq!(result.valid, Validity::Valid, "{:?}", result.anomalies());
     // Nobody asked for the element, or one node did not answer.
     let mut events = in_the_end(none.clone(), |set| set).events();
     for event in
@@ -265,10 +266,10 @@ fn an_element_that_no_replica_holds_is_lost_although_a_read_had_merged_it() {
     {
         event.value = json!([1]).into();
     }
-    assert_eq!(SetFull::eventual().check(&events, &Budget::default()).valid, Validity::Valid);
+    assert_eq!(SetFull::eventual().report(&events, &Budget::default()).valid, Validity::Valid);
     let mut events = in_the_end(none, |set| set).events();
     events.pop();
-    assert_eq!(SetFull::eventual().check(&events, &Budget::default()).valid, Validity::Valid);
+    assert_eq!(SetFull::eventual().report(&events, &Budget::default()).valid, Validity::Valid);
 }
 
 #[test]
@@ -285,10 +286,10 @@ fn a_lost_disk_excuses_only_an_unacknowledged_element_that_it_may_have_held() {
     let missed = |history: HistoryBuilder| history.read(1, json!([1]));
     for kind in ["replace", "power-loss", "corrupt"] {
         let events = missed(fault(seen(start()), kind)).events();
-        let result = SetFull::eventual().check(&events, &Budget::default());
+        let result = SetFull::eventual().report(&events, &Budget::default());
         assert_eq!(result.valid, Validity::Valid, "{kind}");
         assert!(json!(result.stats).to_string().contains("gone after a node lost data: 1;"), "{kind}");
-        assert_eq!(SetFull::linearizable().check(&events, &Budget::default()).valid, Validity::Invalid);
+        assert_eq!(SetFull::linearizable().report(&events, &Budget::default()).valid, Validity::Invalid);
     }
     let acknowledged = start().invoke(2, "add", 2).ok(2, 2).read(1, json!([1, 2]));
     for (history, why) in [
@@ -297,7 +298,7 @@ fn a_lost_disk_excuses_only_an_unacknowledged_element_that_it_may_have_held() {
         (missed(seen(fault(start(), "replace"))), "it was added afterwards"),
         (fault(missed(seen(start())), "replace"), "it was gone before"),
     ] {
-        let result = SetFull::eventual().check(&slowed(history.events(), 6_000), &Budget::default());
+        let result = SetFull::eventual().report(&slowed(history.events(), 6_000), &Budget::default());
         assert_eq!(count(&result, "lost-element"), 1, "{why}");
     }
 }
@@ -305,7 +306,7 @@ fn a_lost_disk_excuses_only_an_unacknowledged_element_that_it_may_have_held() {
 #[test]
 fn a_read_proves_a_loss_only_if_it_is_final_or_well_after_the_add_and_the_heal() {
     let validity = |history: &HistoryBuilder, factor| {
-        SetFull::eventual().check(&slowed(history.clone().events(), factor), &Budget::default()).valid
+        SetFull::eventual().report(&slowed(history.clone().events(), factor), &Budget::default()).valid
     };
     let nemesis = |history: HistoryBuilder, process, f| {
         let info = |event: &mut Event| (event.process, event.kind) = (Process::Nemesis, EventType::Info);
@@ -334,5 +335,5 @@ fn a_read_that_lacks_an_element_added_after_the_replica_reads_is_no_pass() {
     let set = HistoryBuilder::new().on("s").invoke(0, "add", 1).ok(0, 1).read(1, json!([1]));
     let set = set.invoke(9, "replica-read", ()).edit(asked).ok(9, json!([1])).edit(asked);
     let set = set.invoke(0, "add", 2).ok(0, 2).read(1, json!([1]));
-    assert_eq!(SetFull::eventual().check(&set.events(), &Budget::default()).valid, Validity::Unknown);
+    assert_eq!(SetFull::eventual().report(&set.events(), &Budget::default()).valid, Validity::Unknown);
 }

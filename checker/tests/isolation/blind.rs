@@ -2,19 +2,23 @@
 
 use growler_checker::checks_for;
 use growler_checker::evidence::dependencies::verify_all;
+use growler_checker::finding::Finding;
+use growler_checker::finding::Verification;
+use growler_checker::history::History;
 use growler_checker::history::{Event, HistoryBuilder};
-use growler_checker::initial::Begun;
-use growler_checker::verdict::{Anomaly, Budget, CheckResult, Validity};
+use growler_checker::verdict::{Anomaly, Budget, Report, Validity};
+use growler_checker::{Options, evaluate};
 use rand::SeedableRng;
 use rand::rngs::ChaCha8Rng;
 use serde_json::{Value, json};
 
 use super::store::{Guarantee, Store};
+use crate::support::{Anomalies, CheckEvents};
 
-fn check(model: &str, level: &str, events: &[Event]) -> CheckResult {
-    let result = checks_for(model, level).unwrap()[0].check(events, &Budget::default());
-    let verified = verify_all(events, model, &result.anomalies);
-    assert!(verified.iter().all(Result::is_ok), "{verified:?}: {:?}", result.anomalies);
+fn check(model: &str, level: &str, events: &[Event]) -> Report {
+    let result = checks_for(model, level).unwrap()[0].report(events, &Budget::default());
+    let verified = verify_all(events, model, &result.anomalies());
+    assert!(verified.iter().all(Result::is_ok), "{verified:?}: {:?}", result.anomalies());
     result
 }
 
@@ -26,8 +30,8 @@ fn sequential(transactions: &[(u64, Value)]) -> Vec<Event> {
     transactions.iter().fold(HistoryBuilder::new(), add).events()
 }
 
-fn kinds(result: &CheckResult) -> Vec<&str> {
-    result.anomalies.iter().map(|found| found.kind.as_str()).collect()
+fn kinds(result: &Report) -> Vec<&str> {
+    result.findings.iter().map(Finding::name).collect()
 }
 
 fn stale_read() -> Vec<Event> {
@@ -38,7 +42,7 @@ fn stale_read() -> Vec<Event> {
 fn a_stale_read_is_explained_for_both_orders_of_the_writes() {
     let result = check("rw-register", "strict-serializable", &stale_read());
     assert_eq!(kinds(&result), ["G-single-key-realtime"]);
-    let Anomaly { explanation, ops, .. } = &result.anomalies[0];
+    let Anomaly { explanation, ops, .. } = &result.findings[0].anomaly;
     assert_eq!(ops, &[0, 2, 4]);
     for part in [
         "(a stale read)",
@@ -53,7 +57,7 @@ fn a_stale_read_is_explained_for_both_orders_of_the_writes() {
 
 #[test]
 fn the_verifier_rejects_a_cycle_that_another_version_order_avoids() {
-    let found = check("rw-register", "strict-serializable", &stale_read()).anomalies.remove(0);
+    let found = check("rw-register", "strict-serializable", &stale_read()).findings.remove(0).anomaly;
     let renamed = ["G-single", "G2-item-process", "fractured-read", "G0"]
         .map(|kind| Anomaly { kind: kind.to_owned(), ..found.clone() });
     assert!(verify_all(&stale_read(), "rw-register", &renamed).iter().all(Result::is_err));
@@ -74,16 +78,18 @@ fn write_skew_does_not_hide_a_fractured_read() {
 
 #[test]
 fn initial_values_precede_every_write_at_every_level() {
-    let verdict = |seen: Value, level| {
+    let verdict = |seen: Value, level: &str| {
         let events = sequential(&[(0, json!([["w", "x", 1]])), (0, json!([["r", "x", seen]]))]);
-        let begun = Begun::new("rw-register", &json!({"x": 0}), &events).unwrap();
-        let mut result = check("rw-register", level, &begun.events);
-        begun.restore(&mut result.anomalies);
-        result
+        let mut options = Options::default();
+        (options.model, options.promise) = (Some("rw-register".to_owned()), Some(level.to_owned()));
+        options.initial = Some(json!({"x": 0}));
+        let mut evaluation = evaluate(&History::new(&events).unwrap(), &options).unwrap();
+        assert!(evaluation.findings().all(|found| found.verification == Verification::Confirmed));
+        evaluation.reports.remove("isolation").unwrap()
     };
     assert_eq!(verdict(json!(0), "serializable").valid, Validity::Valid);
-    assert!(verdict(json!(0), "causal").anomalies[0].explanation.contains(r#"read 0 from key "x""#));
-    assert!(verdict(Value::Null, "serializable").anomalies[0].explanation.contains("read null from"));
+    assert!(verdict(json!(0), "causal").findings[0].anomaly.explanation.contains(r#"read 0 from key "x""#));
+    assert!(verdict(Value::Null, "serializable").findings[0].anomaly.explanation.contains("read null from"));
 }
 
 const LONG: Store = Store {
@@ -100,7 +106,7 @@ const LONG: Store = Store {
 fn a_search_without_budget_proves_nothing() {
     let events = LONG.run(&mut ChaCha8Rng::seed_from_u64(1));
     let result = checks_for("rw-register", "serializable").unwrap()[0]
-        .check(&events, &Budget { steps: 10, ..Budget::default() });
+        .report(&events, &Budget { steps: 10, ..Budget::default() });
     assert_eq!(result.valid, Validity::Unknown);
     assert!(result.stats["undecided"].as_array().unwrap().contains(&json!("serializable")));
 }
@@ -112,7 +118,7 @@ fn many_clients_on_few_keys_need_few_steps_per_transaction() {
     let budget = Budget { steps: 50 * store.transactions as u64, ..Budget::default() };
     for seed in 1..=3 {
         let events = store.run(&mut ChaCha8Rng::seed_from_u64(seed));
-        let result = checks_for("rw-register", "strict-serializable").unwrap()[0].check(&events, &budget);
+        let result = checks_for("rw-register", "strict-serializable").unwrap()[0].report(&events, &budget);
         assert_eq!(result.valid, Validity::Valid, "seed {seed}: {:?}", result.unknown);
     }
 }

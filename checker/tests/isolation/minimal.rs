@@ -10,6 +10,8 @@ use growler_checker::transactions::LEVELS;
 use growler_checker::verdict::{Budget, Validity};
 use serde_json::{Value, json};
 
+use crate::support::{Anomalies, CheckEvents};
+
 /// A transaction: its client, when it was open, and what it did. Moments are letters.
 type Txn = (u64, [char; 2], EventType, Value);
 
@@ -43,11 +45,11 @@ fn events(txns: &[Txn]) -> Vec<Event> {
 /// What is found at the first level that refutes the history.
 fn found(model: &str, events: &[Event]) -> (&'static str, BTreeSet<String>) {
     for level in LEVELS {
-        let result = checks_for(model, level.name).unwrap()[0].check(events, &Budget::default());
+        let result = checks_for(model, level.name).unwrap()[0].report(events, &Budget::default());
         if result.valid == Validity::Invalid {
-            let confirmed = dependencies::verify_all(events, model, &result.anomalies);
-            assert!(confirmed.iter().all(Result::is_ok), "{confirmed:?} {:#?}", result.anomalies);
-            return (level.name, result.anomalies.into_iter().map(|anomaly| anomaly.kind).collect());
+            let confirmed = dependencies::verify_all(events, model, &result.anomalies());
+            assert!(confirmed.iter().all(Result::is_ok), "{confirmed:?} {:#?}", result.anomalies());
+            return (level.name, result.anomalies().into_iter().map(|anomaly| anomaly.kind).collect());
         }
     }
     ("none", BTreeSet::new())
@@ -191,7 +193,7 @@ fn a_region_keeps_real_time_on_one_item_and_not_between_two() {
         ok(2, "ae", json!([["r", "x", []], ["r", "y", [1]]])),
     ]);
     let judge = |level, events: &[Event]| {
-        checks_for("list-append", level).unwrap()[0].check(events, &Budget::default()).valid
+        checks_for("list-append", level).unwrap()[0].report(events, &Budget::default()).valid
     };
     assert_eq!(judge("serializable", &stale), Validity::Valid);
     assert_eq!(judge("dynamodb-region", &stale), Validity::Invalid);
@@ -223,7 +225,7 @@ fn what_failed_may_be_written_again() {
         let write = json!([[act, "x", 1]]);
         let txns = [fail(0, "ab", write.clone()), ok(0, "cd", write), ok(1, "ef", json!([["r", "x", seen]]))];
         let check = &checks_for(model, "strict-serializable").unwrap()[0];
-        assert_eq!(check.check(&events(&txns), &Budget::default()).valid, Validity::Valid, "{model}");
+        assert_eq!(check.report(&events(&txns), &Budget::default()).valid, Validity::Valid, "{model}");
     }
 }
 

@@ -2,14 +2,15 @@
 
 use crate::oracle::history::operations;
 use crate::oracle::orders::fault_of_certificate;
+use crate::support::{Anomalies, CheckEvents};
 use growler_checker::history::{Consistency, Event, History, HistoryBuilder, Number};
 use growler_checker::linearizability::Linearizable;
-use growler_checker::verdict::{Anomaly, Budget, Check, CheckResult, Validity};
+use growler_checker::verdict::{Anomaly, Budget, Check, Report, Validity};
 use serde_json::json;
 
-fn check(history: HistoryBuilder) -> (Vec<Event>, CheckResult) {
+fn check(history: HistoryBuilder) -> (Vec<Event>, Report) {
     let events = history.events();
-    let result = Linearizable::cas_register().check(&events, &Budget::default());
+    let result = Linearizable::cas_register().report(&events, &Budget::default());
     (events, result)
 }
 
@@ -17,7 +18,7 @@ fn check(history: HistoryBuilder) -> (Vec<Event>, CheckResult) {
 fn anomaly(history: HistoryBuilder) -> Anomaly {
     let (events, result) = check(history);
     assert_eq!(result.valid, Validity::Invalid, "{result:?}");
-    let [anomaly, ..] = result.anomalies.as_slice() else { panic!("no anomaly: {result:?}") };
+    let [anomaly, ..] = &result.anomalies()[..] else { panic!("no anomaly: {result:?}") };
     assert_eq!(fault_of_certificate(&operations(&events), &anomaly.ops), None);
     anomaly.clone()
 }
@@ -137,8 +138,8 @@ fn lost_write_where_another_one_found_nothing_after_it() {
         {"index":7,"process":3,"type":"ok","f":"read","value":2}
     ]"#;
     let events: Vec<Event> = serde_json::from_str(history).unwrap();
-    let result = Linearizable::cas_register().check(&events, &Budget::default());
-    let found: Vec<_> = result.anomalies.iter().map(|found| (found.kind.as_str(), &*found.ops)).collect();
+    let result = Linearizable::cas_register().report(&events, &Budget::default());
+    let found: Vec<_> = result.anomalies().iter().map(|found| (found.kind.as_str(), &*found.ops)).collect();
     assert_eq!(found, [("lost-write", [0, 4].as_slice())], "{result:?}");
 }
 
@@ -239,7 +240,7 @@ fn phantom_value_nobody_wrote_it() {
 fn phantom_value_written_elsewhere() {
     let told = |other: i32| {
         let (_, result) = check(new().on("a").write(0, 1).read(1, 7).on("b").write(2, 7).write(2, other));
-        result.anomalies[0].explanation.clone()
+        result.findings[0].anomaly.explanation.clone()
     };
     assert_eq!(
         told(8),
@@ -261,7 +262,7 @@ fn aborted_read_its_write_had_failed() {
 fn many_dirty_reads_hide_no_other_unwritten_value() {
     let dirty = |history: HistoryBuilder, n| history.invoke(0, "write", n).fail(0).read(1, n).read(1, 0);
     let history = (1..=100).fold(new().write(0, 0), dirty).read(1, 777).read(1, 888).write(0, 888);
-    let mut names: Vec<String> = check(history).1.anomalies.into_iter().map(|found| found.kind).collect();
+    let mut names: Vec<String> = check(history).1.anomalies().into_iter().map(|found| found.kind).collect();
     names.sort_unstable();
     names.dedup();
     assert_eq!(names, ["aborted-read", "future-read", "phantom-value"]);
@@ -367,8 +368,8 @@ fn of_the_deletes_in_hand_the_one_that_is_due_first_is_spent_first() {
 fn keys_are_judged_apart_and_named() {
     let history = new().on("a").write(0, 1).on("b").read(1, ()).on("a").read(1, 1).on(3).read(1, 9);
     let (_, result) = check(history);
-    assert_eq!(result.anomalies.len(), 1);
-    assert_eq!(serde_json::to_value(&result.anomalies[0].key).unwrap(), json!(3));
+    assert_eq!(result.findings.len(), 1);
+    assert_eq!(serde_json::to_value(&result.findings[0].anomaly.key).unwrap(), json!(3));
     assert_eq!(result.stats["keys"], json!(3));
 }
 
@@ -377,19 +378,23 @@ fn sentences_name_clients_where_there_are_any() {
     let history = new().write(0, 1).read(17, ()).edit(|event| event.client = Number::new(4));
     let mut events = history.events();
     events[2].client = Number::new(4);
-    let result = Linearizable::register().check(&events, &Budget::default());
-    assert!(result.anomalies[0].explanation.contains("client 4 found nothing"), "{:?}", result.anomalies);
+    let result = Linearizable::register().report(&events, &Budget::default());
+    assert!(
+        result.findings[0].anomaly.explanation.contains("client 4 found nothing"),
+        "{:?}",
+        result.anomalies()
+    );
     for event in &mut events {
         event.time = 0;
     }
-    let result = Linearizable::register().check(&events, &Budget::default());
-    assert!(result.anomalies[0].explanation.contains("(events 2 to 3)"), "{:?}", result.anomalies);
+    let result = Linearizable::register().report(&events, &Budget::default());
+    assert!(result.findings[0].anomaly.explanation.contains("(events 2 to 3)"), "{:?}", result.anomalies());
 }
 
 #[test]
 fn a_history_that_is_none_of_a_register_is_unknown_with_the_reason() {
     let events = new().invoke(0, "cas", json!([1, 2])).events();
-    let result = Linearizable::register().check(&events, &Budget::default());
+    let result = Linearizable::register().report(&events, &Budget::default());
     assert_eq!(result.valid, Validity::Unknown);
     assert!(result.unknown[0].contains("`register` model has no function `cas`"), "{:?}", result.unknown);
     assert!(Linearizable::register().validate(&History::new(&events).unwrap()).is_err());

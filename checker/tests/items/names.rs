@@ -15,6 +15,7 @@ use crate::oracle::history::{ABSENT, Answer, Call, Op, Value, events};
 use crate::oracle::orders::{LATER, Meaning, Needs, as_recorded, meanings, orderable, weakened};
 use crate::oracle::{profiles, random};
 use crate::oracle_scale::{is_full_sample, sample};
+use crate::support::{Anomalies, CheckEvents};
 use effects::{a_look, a_write, at, end, leaves, precedes, saw, wrote};
 use growler_checker::linearizability::Linearizable;
 use growler_checker::verdict::{Anomaly, Budget, Check};
@@ -445,9 +446,9 @@ fn every_name_is_true_of_the_history_that_bears_it() {
         let count = rng.random_range(2..=9);
         let ops = random::history(&mut rng, profile, count);
         let events = events(&ops);
-        let result = Linearizable::cas_register().check(&events, &Budget::default());
+        let result = Linearizable::cas_register().report(&events, &Budget::default());
         let mut left = ops.clone();
-        for anomaly in &result.anomalies {
+        for anomaly in &result.anomalies() {
             let events = crate::oracle::history::events(&left);
             let lines: Vec<String> =
                 events.iter().filter_map(|event| serde_json::to_string(event).ok()).collect();

@@ -8,12 +8,13 @@ use growler_checker::evidence::certificate::verify_all;
 use growler_checker::history::{Event, EventType, HistoryBuilder, Outcome, Process, pair};
 use growler_checker::linearizability::general::{Answer, END, Job, Limits, Unguided, search};
 use growler_checker::linearizability::modelled::Modelled;
-use growler_checker::verdict::{Budget, Check, CheckResult, Validity};
+use growler_checker::verdict::{Budget, Check, Report, Validity};
 use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
 use serde_json::{Value, json};
 
 use super::remote::{self, Remote, Traffic};
+use crate::support::{Anomalies, CheckEvents};
 
 const OPERATIONS: u64 = 1_000;
 /// The operation at which a history goes wrong.
@@ -45,12 +46,12 @@ fn write(f: &'static str, value: Value) -> Call {
     (f, value.clone(), Some(value))
 }
 
-fn check(model: &str, promise: &str, events: &[Event]) -> CheckResult {
-    checks_for(model, promise).unwrap()[usize::from(model == "bank")].check(events, &Budget::default())
+fn check(model: &str, promise: &str, events: &[Event]) -> Report {
+    checks_for(model, promise).unwrap()[usize::from(model == "bank")].report(events, &Budget::default())
 }
 
 #[track_caller]
-fn assert_cost(result: &CheckResult, valid: Validity, stat: &str, most: u64) {
+fn assert_cost(result: &Report, valid: Validity, stat: &str, most: u64) {
     assert!(
         result.valid == valid && result.stats[stat].as_u64().unwrap() < most,
         "{:?} {:?}",
@@ -59,9 +60,9 @@ fn assert_cost(result: &CheckResult, valid: Validity, stat: &str, most: u64) {
     );
 }
 
-fn check_remote(events: &[Event]) -> (CheckResult, Traffic) {
+fn check_remote(events: &[Event]) -> (Report, Traffic) {
     let traffic = Mutex::default();
-    let result = Modelled::new(Remote(&traffic)).check(events, &Budget::default());
+    let result = Modelled::new(Remote(&traffic)).report(events, &Budget::default());
     (result, traffic.into_inner().unwrap())
 }
 
@@ -139,7 +140,7 @@ fn the_end_of_a_proof_holds_with_a_timed_out_write_open_across_the_cut() {
             _ => write("store", json!(nth)),
         });
         let (result, _) = check_remote(&events);
-        let found = &result.anomalies[0];
+        let found = &result.findings[0].anomaly;
         assert!(found.explanation.starts_with("After "), "{}", found.explanation);
         assert!(matches!(search_weakened(&events, &found.ops), Answer::Not { .. }), "{late}");
     }
@@ -165,13 +166,13 @@ fn one_stale_read_of_a_string_with_repeated_pieces_is_named_in_few_steps() {
     });
     let result = check("kv", "linearizable", &events);
     assert_cost(&result, Validity::Invalid, "steps", 200_000);
-    assert_eq!(result.anomalies[0].kind, "stale-read");
+    assert_eq!(result.findings[0].anomaly.kind, "stale-read");
 }
 
 #[test]
 fn a_late_stale_read_of_a_custom_register_is_explained_by_two_operations() {
     let (result, traffic) = check_remote(&register(20));
-    let [found] = &result.anomalies[..] else { panic!("{result:?}") };
+    let [found] = &result.anomalies()[..] else { panic!("{result:?}") };
     let past = format!("After {} earlier operations", found.ops.len() - 2);
     assert!(found.explanation.starts_with(&past) && !found.irreducible, "{}", found.explanation);
     assert!(2 * traffic.round_trips < traffic.questions.len(), "{} round trips", traffic.round_trips);
@@ -243,7 +244,7 @@ fn a_stale_read_among_distinct_increments_with_timeouts_is_named_in_few_steps() 
 
         let result = check("counter", "linearizable", &events);
         assert_cost(&result, Validity::Invalid, "steps", 250_000);
-        assert!(result.anomalies[0].kind == "stale-read" && result.unknown.is_empty(), "{result:?}");
+        assert!(result.findings[0].anomaly.kind == "stale-read" && result.unknown.is_empty(), "{result:?}");
     }
 }
 
@@ -274,8 +275,8 @@ fn a_proof_from_a_window_is_sufficient_and_minimal_in_the_whole_history() {
         });
         let result = check("mutex", "linearizable", &events);
         assert_cost(&result, Validity::Invalid, "certificate_steps", 30_000);
-        assert!(result.anomalies[0].irreducible);
-        assert_eq!(verify_all(&events, "mutex", &result.anomalies)[0], Ok(()));
+        assert!(result.findings[0].anomaly.irreducible);
+        assert_eq!(verify_all(&events, "mutex", &result.anomalies())[0], Ok(()));
     }
 }
 
@@ -285,5 +286,5 @@ fn a_proof_that_holds_only_in_a_window_is_rejected() {
     let store = |history: HistoryBuilder, value: u64| history.invoke(0, "store", value).ok(0, value);
     let stores = std::iter::once(1).chain([2; 600]).fold(HistoryBuilder::new(), store);
     let (result, _) = check_remote(&stores.invoke(0, "load", ()).ok(0, 1).events());
-    assert_eq!((result.anomalies[0].ops.len(), result.anomalies[0].irreducible), (2, true));
+    assert_eq!((result.findings[0].anomaly.ops.len(), result.findings[0].anomaly.irreducible), (2, true));
 }

@@ -68,7 +68,7 @@ fn a_valid_history_passes_whatever_its_functions_are_called() {
     for f in ["draw", "txn"] {
         let evaluation = evaluate(&[(f, 1), ("ping", 0), (f, 2)]);
         assert!(evaluation.passes(&[]), "{f}: {evaluation:?}");
-        let stats = &evaluation.checks()["linearizable"].stats;
+        let stats = &evaluation.reports["linearizable"].stats;
         assert_eq!((&stats["used_examined"], &stats["ignored_by_model"]), (&json!(2), &json!(1)));
     }
 }

@@ -5,10 +5,11 @@
 //! left, and what the last one leaves must be linearizable. What is set aside is only of the sort that the finding
 //! denies, so who knows of one fault can't be kept from seeing another one. And each sort is judged by itself.
 
-use growler_checker::verdict::{Anomaly, CheckResult, Dropped, Facet, Validity};
+use growler_checker::verdict::{Anomaly, Dropped, Facet, Report, Validity};
 
 use super::history::{Answer, Call, Op, Value};
 use super::orders::{fault_of_certificate, linearizable};
+use crate::support::Anomalies;
 
 /// What a condition asks for that is not believed. No history has this value.
 const ELSE: Value = 62;
@@ -54,9 +55,9 @@ fn without_all(ops: &[Op], facets: &[Facet]) -> Vec<Op> {
 }
 
 /// What is wrong with the findings that a check made of a history which is not linearizable.
-pub(crate) fn fault_of_findings(ops: &[Op], result: &CheckResult) -> Option<String> {
+pub(crate) fn fault_of_findings(ops: &[Op], result: &Report) -> Option<String> {
     let mut left = ops.to_vec();
-    for (at, found) in result.anomalies.iter().enumerate() {
+    for (at, found) in result.anomalies().iter().enumerate() {
         if linearizable(&left, u32::MAX) {
             return Some(format!("finding {at} refutes what can be ordered"));
         }
@@ -83,7 +84,7 @@ pub(crate) fn fault_of_findings(ops: &[Op], result: &CheckResult) -> Option<Stri
         }
         // Who knows of this sort of fault, and of no other, must be shown one if there is one.
         let is_known = |other: &Anomaly| other.dropped.iter().all(|dropped| dropped.facet == facet);
-        if result.anomalies.iter().all(is_known) && !linearizable(&without_all(ops, &[facet]), u32::MAX) {
+        if result.anomalies().iter().all(is_known) && !linearizable(&without_all(ops, &[facet]), u32::MAX) {
             return Some(format!("without all {facet:?} it is refuted, and all findings deny these"));
         }
     }
@@ -94,7 +95,7 @@ pub(crate) fn fault_of_findings(ops: &[Op], result: &CheckResult) -> Option<Stri
 }
 
 /// What is wrong with the answers for each sort of observation.
-fn fault_of_facets(ops: &[Op], result: &CheckResult) -> Option<String> {
+fn fault_of_facets(ops: &[Op], result: &Report) -> Option<String> {
     let Some(found) = result.facets else { return Some("no facets".to_owned()) };
     let found = [found.reads, found.conditions, found.images].map(|share| share.valid == Validity::Valid);
     let [r, c, i] = [Facet::Reads, Facet::Conditions, Facet::Images];

@@ -12,6 +12,7 @@ use growler_checker::verdict::{Budget, Check, Validity};
 
 use super::history::{Call, Op, events};
 use super::{aside, orders, weakened};
+use crate::support::{Anomalies, CheckEvents};
 
 /// What is compared beyond verdicts.
 #[derive(Debug, Clone, Copy)]
@@ -123,12 +124,12 @@ impl Tally {
         events: &[Event],
         how: Thoroughness,
     ) -> Option<String> {
-        let result = check.check(events, &Budget::default());
+        let result = check.report(events, &Budget::default());
         if result.valid != Validity::Invalid {
             return Some(format!("it is not linearizable, and the answer is {:?}", result.valid));
         }
-        let [found, ..] = result.anomalies.as_slice() else { return Some("no anomaly".to_owned()) };
-        for found in &result.anomalies {
+        let [found, ..] = &result.anomalies()[..] else { return Some("no anomaly".to_owned()) };
+        for found in &result.anomalies() {
             if !anomaly::admits(anomaly::NONLINEARIZABLE, &found.kind) {
                 return Some(format!("{} is no case of nonlinearizable", found.kind));
             }
@@ -145,9 +146,9 @@ impl Tally {
             return None;
         }
         self.judged += 1;
-        let answers = certificate::verify_all(events, "cas-register", &result.anomalies);
+        let answers = certificate::verify_all(events, "cas-register", &result.anomalies());
         if let Some((at, Err(fault))) = answers.into_iter().enumerate().find(|(_, answer)| answer.is_err()) {
-            return Some(format!("finding {at} of {:?}: the verifier says: {fault}", result.anomalies));
+            return Some(format!("finding {at} of {:?}: the verifier says: {fault}", result.anomalies()));
         }
         aside::fault_of_findings(ops, &result)
     }
@@ -218,8 +219,8 @@ fn weakenings(number: u64, ops: &[Op], how: Thoroughness) -> impl Iterator<Item 
 
 /// What is wrong with what an engine makes of a history that is linearizable.
 fn fault_of_pass(check: Linearizable, ops: &[Op], events: &[Event]) -> Option<String> {
-    let result = check.check(events, &Budget::default());
-    if result.valid != Validity::Valid || !result.anomalies.is_empty() {
+    let result = check.report(events, &Budget::default());
+    if result.valid != Validity::Valid || !result.findings.is_empty() {
         return Some(format!("it is linearizable, and the answer is {:?}", result.valid));
     }
     let Ok(history) = History::new(events) else { return Some("no operations".to_owned()) };

@@ -12,6 +12,7 @@ use serde_json::{Value, json};
 
 use super::compare::{Tally, engines};
 use super::simulation::Simulation;
+use crate::support::{Anomalies, CheckEvents};
 
 /// What each engine may spend. Repeated values may be undecided then, which is counted.
 pub(crate) const BUDGET: Budget = Budget { steps: 1_000_000, bytes: 1 << 26 };
@@ -77,7 +78,7 @@ fn change(events: &mut [Event], rng: &mut impl Rng) -> bool {
 /// What the engines do with histories of this sort, counted.
 pub(crate) fn compare(number: u64, events: &[Event], changed: bool, budget: Budget, tally: &mut Tally) {
     tally.histories += 1;
-    let results = engines().map(|(engine, check)| (engine, check, check.check(events, &budget)));
+    let results = engines().map(|(engine, check)| (engine, check, check.report(events, &budget)));
     let (all, invalid) = tally.sorts.entry(if changed { "changed" } else { "as it was" }).or_default();
     *all += 1;
     let refuted = results[0].2.valid == Validity::Invalid;
@@ -98,7 +99,7 @@ pub(crate) fn compare(number: u64, events: &[Event], changed: bool, budget: Budg
                 result.valid, results[0].0, results[0].2.valid
             ));
         }
-        for found in &result.anomalies {
+        for found in &result.anomalies() {
             tally.judged += 1;
             if *engine == results[0].0 {
                 *tally.names.entry(found.kind.to_string()).or_default() += 1;

@@ -6,12 +6,14 @@ use growler_checker::evidence::provenance::verify_all;
 use growler_checker::history::{Event, History};
 use growler_checker::model::catalogue as models;
 use growler_checker::promise::{catalogue as promises, checks_for};
+use growler_checker::verdict::interim::Interim;
 use growler_checker::verdict::{Anomaly, Budget, Check, Report, Validity};
 use growler_checker::{anomaly, model};
 
 use super::random;
 use super::statement::{Found, provenance};
 use crate::oracle_scale::{is_full_sample, sample};
+use crate::support::{Anomalies, CheckEvents};
 
 /// Histories of each model and promise.
 fn histories() -> u64 {
@@ -55,17 +57,21 @@ fn every_model_and_promise_agrees_with_the_statement() {
         for seed in 0..histories() {
             let events = random::history(model, seed * 100 + number as u64);
             let name = || format!("{model} as {promise}, seed {seed}\n{}", show(&events));
-            let result = check.check(&events, &Budget::default());
+            let result = check.report(&events, &Budget::default());
             let expected = provenance(&events, model);
             for (kind, _) in &expected {
                 *names.entry(kind).or_default() += 1;
             }
-            let report = check.examine(&History::new(&events).expect("a history"), &Budget::default());
+            let report = check.check(
+                &History::new(&events).expect("a history"),
+                &Budget::default(),
+                &Interim::default(),
+            );
             responses(model, &report, expected.clone(), &format!("{expected:?}\n{report:#?}\n{}", name()));
             assert_eq!(result.valid == Validity::Invalid, !expected.is_empty(), "{}", name());
             assert_ne!(result.valid, Validity::Unknown, "{:?}\n{}", result.unknown, name());
             violations += u64::from(!expected.is_empty());
-            certificates(model, &events, &result.anomalies, &expected, &name());
+            certificates(model, &events, &result.anomalies(), &expected, &name());
             checked += 1;
         }
         let share = violations as f64 / histories() as f64;

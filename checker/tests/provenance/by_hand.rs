@@ -7,13 +7,16 @@ use growler_checker::provenance::Provenance;
 use growler_checker::verdict::{Anomaly, Budget, Check, Validity};
 use serde_json::{Value, json};
 
+use super::check_of;
+use crate::support::{Anomalies, CheckEvents};
+
 fn anomalies(model: &str, events: &[Event]) -> Vec<Anomaly> {
-    let result = Provenance::of(model).expect("a model").check(events, &Budget::default());
+    let result = check_of(model).report(events, &Budget::default());
     assert_ne!(result.valid, Validity::Unknown, "{:?}", result.unknown);
-    for verified in verify_all(events, model, &result.anomalies) {
-        assert_eq!(verified, Ok(()), "{:#?}", result.anomalies);
+    for verified in verify_all(events, model, &result.anomalies()) {
+        assert_eq!(verified, Ok(()), "{:#?}", result.anomalies());
     }
-    result.anomalies
+    result.anomalies()
 }
 
 fn kinds(model: &str, history: HistoryBuilder) -> Vec<String> {
@@ -41,7 +44,7 @@ fn an_eventual_read_of_what_nobody_wrote_breaks_every_promise() {
         let checks = checks_for("register", promise).expect("a pair");
         let refuted = checks.iter().filter(|check| {
             check.name() == "provenance"
-                && check.check(&events, &Budget::default()).valid == Validity::Invalid
+                && check.report(&events, &Budget::default()).valid == Validity::Invalid
         });
         assert_eq!(refuted.count(), 1, "{promise}");
     }
@@ -203,7 +206,7 @@ fn elements_are_added_before_they_are_seen() {
         assert_eq!(kinds(model, eventual(eventual(removed, 1, json!([1])), 1, ())), [""; 0], "a stale read");
     }
     let odd = eventual(set(), 1, 5).events();
-    let result = Provenance::of("set").expect("a model").check(&odd, &Budget::default());
+    let result = check_of("set").report(&odd, &Budget::default());
     assert_eq!(result.valid, Validity::Unknown, "that is no list");
 }
 
@@ -270,7 +273,7 @@ fn no_account_holds_more_than_there_is_or_than_was_moved_there() {
         let transfer = json!({"from": "b", "to": "a", "amount": 4});
         let history = HistoryBuilder::new().invoke(0, "transfer", transfer).info(0);
         let check = Provenance::of_bank(initial());
-        check.check(&read(history, a, 10).events(), &Budget::default()).anomalies
+        check.report(&read(history, a, 10).events(), &Budget::default()).anomalies()
     };
     assert_eq!((moved(10).len(), moved(14).len()), (0, 0));
     assert_eq!([moved(12).len(), moved(18).len(), moved(6).len()], [1; 3]);

@@ -3,11 +3,13 @@
 
 use growler_checker::history::{Event, EventType};
 use growler_checker::provenance::Provenance;
-use growler_checker::verdict::{Budget, Check, CheckResult, Validity};
+use growler_checker::verdict::{Budget, Check, Report, Validity};
 use serde_json::json;
 
+use super::check_of;
 use crate::oracle_scale::sample;
 use crate::simulation::{Replicas, Versions};
+use crate::support::{Anomalies, CheckEvents};
 
 fn histories() -> u64 {
     sample(100).min(10_000)
@@ -25,8 +27,8 @@ fn base() -> Replicas {
     }
 }
 
-fn judge(events: &[Event]) -> CheckResult {
-    Provenance::of("register").expect("a model").check(events, &Budget::default())
+fn judge(events: &[Event]) -> Report {
+    check_of("register").report(events, &Budget::default())
 }
 
 const ALL: [Versions; 4] = [Versions::Clocks, Versions::Timestamps, Versions::Numbers, Versions::Nothing];
@@ -42,7 +44,7 @@ fn replicas_that_lag_behind_raise_no_alarm() {
                     result.valid,
                     Validity::Valid,
                     "{versions:?}, {deletes} deletes, seed {seed}: {:#?}",
-                    result.anomalies
+                    result.anomalies()
                 );
             }
         }
@@ -63,9 +65,9 @@ fn one_value_out_of_nowhere_is_found_in_each_of_them() {
             read.value = json!(-1).into();
             let (key, process) = (read.key.clone(), read.process);
             let result = judge(&events);
-            let found = &result.anomalies[0];
+            let found = &result.findings[0].anomaly;
             assert_eq!(
-                (result.anomalies.len(), found.kind.as_str()),
+                (result.findings.len(), found.kind.as_str()),
                 (1, "phantom-value"),
                 "{versions:?}, {seed}"
             );

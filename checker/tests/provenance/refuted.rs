@@ -9,16 +9,18 @@ use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
 use serde_json::{Value, json};
 
+use crate::support::{Anomalies, CheckEvents};
+
 /// What the check of linearizability finds, with steps for a linear look and no search.
 fn refute(model: &str, events: &[Event]) -> Anomaly {
     let checks = checks_for(model, "linearizable").expect("a pair");
     let check: &dyn Check =
         checks.iter().find(|check| check.name() == "linearizable").expect("the check").as_ref();
     let steps = 200 * events.len() as u64;
-    let result = check.check(events, &Budget { steps, ..Budget::default() });
+    let result = check.report(events, &Budget { steps, ..Budget::default() });
     assert_eq!(result.valid, Validity::Invalid, "{model}: {:?}", result.unknown);
-    assert_eq!(verify_all(events, model, &result.anomalies), [Ok(())], "{model}: {:?}", result.anomalies);
-    result.anomalies.into_iter().next().expect("one")
+    assert_eq!(verify_all(events, model, &result.anomalies()), [Ok(())], "{model}: {:?}", result.anomalies());
+    result.anomalies().into_iter().next().expect("one")
 }
 
 /// Many concurrent operations on five values, 30 open at a time.

@@ -4,18 +4,19 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use growler_checker::checks_for;
 use growler_checker::history::{Event, HistoryBuilder, Operation, Outcome, pair};
-use growler_checker::verdict::{Budget, CheckResult, Validity};
+use growler_checker::verdict::{Budget, Report, Validity};
 use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
 use serde_json::{Value, json};
 
 use crate::oracle_scale::sample;
+use crate::support::{Anomalies, CheckEvents};
 
 /// The value of each key that has one.
 type Registers = BTreeMap<String, Option<u64>>;
 
-fn check(events: &[Event]) -> CheckResult {
-    checks_for("cas-register", "sequential").unwrap()[0].check(events, &Budget::default())
+fn check(events: &[Event]) -> Report {
+    checks_for("cas-register", "sequential").unwrap()[0].report(events, &Budget::default())
 }
 
 /// The registers after an operation. None if its response is impossible.
@@ -146,7 +147,7 @@ fn the_check_agrees_with_a_search_of_all_interleavings() {
         let (ops, result) = (pair(&events).unwrap(), check(&events));
         let expected = if is_valid(&ops) { Validity::Valid } else { Validity::Invalid };
         assert_eq!(result.valid, expected, "seed {seed}: {result:?}");
-        for anomaly in &result.anomalies {
+        for anomaly in &result.anomalies() {
             // Every other read is irrelevant to a counterexample.
             let needed = ops.iter().filter(|op| op.f() != "read" || anomaly.ops.contains(&op.index));
             assert!(
@@ -178,6 +179,6 @@ fn long_histories_with_lagging_readers_are_decided() {
     for (forgetful, expected) in [(0.0, Validity::Valid), (0.0005, Validity::Invalid)] {
         let result = check(&Simulation { forgetful, ..lagging }.history(&mut ChaCha8Rng::seed_from_u64(1)));
         assert_eq!(result.valid, expected, "{result:?}");
-        assert!(result.anomalies.iter().all(|anomaly| anomaly.irreducible), "{result:?}");
+        assert!(result.anomalies().iter().all(|anomaly| anomaly.irreducible), "{result:?}");
     }
 }

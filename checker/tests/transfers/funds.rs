@@ -108,7 +108,7 @@ fn a_correct_bank_with_many_clients_has_an_order_with_funds() {
         let evaluation = evaluated_from(&poor_bank(seed, clients), "dynamodb-region", Some(10));
         assert!(evaluation.passes(&[]), "{evaluation:#?}");
         assert_eq!(
-            evaluation.checks()["transfers"].stats.get("funds_only_bounded"),
+            evaluation.reports["transfers"].stats.get("funds_only_bounded"),
             None,
             "{clients} clients"
         );

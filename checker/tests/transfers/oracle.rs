@@ -2,14 +2,17 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use growler_checker::accounting::account;
+use growler_checker::history::History;
 use growler_checker::history::{Event, EventType, Operation, Outcome, pair};
 use growler_checker::invariants::bank::{Balances, Bank};
 use growler_checker::invariants::transfers::Transfers;
-use growler_checker::verdict::{Budget, Check, CheckResult, Validity};
+use growler_checker::verdict::{Budget, Check, Report, Validity};
 use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
 
 use crate::oracle_scale::sample;
+use crate::support::{Anomalies, CheckEvents};
 use crate::transfers::simulation::{INITIAL, Simulation};
 
 fn sides(transfer: &Operation<'_>) -> [usize; 2] {
@@ -69,23 +72,23 @@ fn is_valid(events: &[Event], accounts: usize, is_known: bool) -> bool {
 }
 
 /// The result of both checks together, and that of `transfers`.
-fn check(events: &[Event], accounts: usize, is_known: bool) -> (Validity, CheckResult) {
+fn check(events: &[Event], accounts: usize, is_known: bool) -> (Validity, Report) {
     let initial: Balances = (0..accounts).map(|account| (account.to_string(), INITIAL)).collect();
     let (bank, transfers) = if is_known {
         (Bank::new(initial.clone()), Transfers::new(initial))
     } else {
         (Bank::from_history(), Transfers::default())
     };
-    let result = transfers.check(events, &Budget::default());
-    (bank.check(events, &Budget::default()).valid.max(result.valid), result)
+    let result = transfers.report(events, &Budget::default());
+    (bank.report(events, &Budget::default()).valid.max(result.valid), result)
 }
 
 /// Whether the history is not invalid when the search has no steps.
 fn is_within_bounds(events: &[Event], accounts: usize, is_known: bool) -> bool {
     let initial = (0..accounts).filter(|_| is_known).map(|account| (account.to_string(), INITIAL));
     let budget = Budget { steps: 0, ..Budget::default() };
-    let is_conserved = Bank::from_history().check(events, &budget).valid == Validity::Valid;
-    is_conserved && Transfers::new(initial.collect()).check(events, &budget).valid != Validity::Invalid
+    let is_conserved = Bank::from_history().report(events, &budget).valid == Validity::Valid;
+    is_conserved && Transfers::new(initial.collect()).report(events, &budget).valid != Validity::Invalid
 }
 
 /// Fails a transfer, moves money within a read, or gives a read the result of another.
@@ -172,7 +175,7 @@ fn causes(events: &[Event], is_known: bool) -> BTreeMap<String, usize> {
     let (_, result) = check(events, 8, is_known);
     assert_eq!(result.unknown, [""; 0], "{result:#?}");
     let mut names = BTreeMap::new();
-    result.anomalies.into_iter().for_each(|found| *names.entry(found.kind).or_default() += 1);
+    result.anomalies().into_iter().for_each(|found| *names.entry(found.kind).or_default() += 1);
     names
 }
 
@@ -197,9 +200,14 @@ fn causes_are_named_among_many_concurrent_transfers() {
 fn healthy_banks_pass_and_name_their_blind_spot() {
     let harsh = Simulation { indeterminate: 0.2, late: 0.2, queries: 0.3, ..USUAL };
     for (seed, simulation) in (0..).zip([USUAL, harsh].repeat(sample(1) as usize)) {
-        let (valid, result) = check(&simulation.history(seed), 8, seed % 4 == 1);
+        let events = simulation.history(seed);
+        let (valid, mut result) = check(&events, 8, seed % 4 == 1);
+        account("transfers", "bank", &History::new(&events).unwrap(), &mut result);
         assert_eq!(valid, Validity::Valid, "seed {seed}: {result:?}");
-        assert!(result.warnings().any(|warning| warning.contains("can hide a lost one")), "{result:?}");
+        assert!(
+            result.notes.iter().any(|note| note.to_string().contains("can hide a lost one")),
+            "{result:?}"
+        );
     }
 }
 
@@ -223,7 +231,7 @@ fn one_lost_transfer_is_found_at_a_cost_that_is_near_linear() {
 
 #[test]
 fn a_search_that_gives_up_is_not_valid() {
-    let result = Transfers::default().check(&USUAL.history(0), &Budget { steps: 100, ..Budget::default() });
+    let result = Transfers::default().report(&USUAL.history(0), &Budget { steps: 100, ..Budget::default() });
     assert_eq!(result.valid, Validity::Unknown);
     assert!(result.unknown[0].contains("within its bounds"), "{result:?}");
 }

@@ -8,13 +8,15 @@ use growler_checker::convergence::sessions::SessionGuarantees;
 use growler_checker::convergence::staleness::Staleness;
 use growler_checker::history::Rules;
 use growler_checker::history::{Event, History};
-use growler_checker::verdict::{Anomaly, Budget, Check, CheckResult, Validity};
+use growler_checker::verdict::interim::Interim;
+use growler_checker::verdict::{Anomaly, Budget, Check, Report, Validity};
 use serde_json::Value;
 
 use super::rules;
 use super::statement::Statement;
 use crate::oracle_scale::sample;
 use crate::simulation::{Replicas, Versions};
+use crate::support::{Anomalies, CheckEvents};
 
 /// Histories of each sort.
 fn histories() -> u64 {
@@ -61,11 +63,11 @@ fn show(events: &[Event]) -> String {
     events.iter().map(|event| serde_json::to_string(event).expect("JSON") + "\n").collect()
 }
 
-fn check(check: &dyn Check, events: &[Event]) -> CheckResult {
-    let result = check.check(events, &Budget::default());
+fn check(check: &dyn Check, events: &[Event]) -> Report {
+    let result = check.report(events, &Budget::default());
     assert_ne!(result.valid, Validity::Unknown);
-    assert_eq!(result.anomalies.is_empty(), result.valid == Validity::Valid);
-    for anomaly in &result.anomalies {
+    assert_eq!(result.findings.is_empty(), result.valid == Validity::Valid);
+    for anomaly in &result.anomalies() {
         assert!(growler_checker::anomaly::find(&anomaly.kind).is_some(), "{}", anomaly.kind);
         assert!(anomaly.explanation.ends_with('.'), "{}", anomaly.explanation);
         assert!(anomaly.ops.is_sorted() && !anomaly.ops.is_empty());
@@ -80,11 +82,11 @@ fn sessions_agree_with_their_rules() {
         let expected = rules::sessions(&statement);
         let result = check(&SessionGuarantees::new(rules), events);
         let history = History::new(events).expect("a history");
-        let report = SessionGuarantees::new(rules).examine(&history, &Budget::default());
+        let report = SessionGuarantees::new(rules).check(&history, &Budget::default(), &Interim::default());
         for guarantee in ["read-your-writes", "monotonic-reads", "monotonic-writes", "writes-follow-reads"] {
             let expected = expected.violated.get(guarantee).cloned().unwrap_or_default();
             let kind = format!("{guarantee}-violated");
-            let anomalies = result.anomalies.iter().filter(|anomaly| anomaly.kind == kind);
+            let anomalies = result.anomalies().iter().filter(|anomaly| anomaly.kind == kind);
             // The operation that lacks something is the last one, and a read where it was shown another's write.
             let last = |anomaly: &Anomaly| {
                 let of = |op: &u64| statement.ops.iter().find(|one| one.index == *op).expect("an operation");
@@ -100,7 +102,7 @@ fn sessions_agree_with_their_rules() {
                 Some(expected.len() as u64),
                 "{name}: {guarantee}: expected {expected:?}\n{}\n{:#?}",
                 show(events),
-                result.anomalies
+                result.anomalies()
             );
             // Responses that miss the same operation are one finding, and ten findings are listed.
             let counts = || {
@@ -131,7 +133,7 @@ fn causes_agree_with_their_rules() {
             [expected.baseless.len(), expected.lacking.len(), expected.circles].map(|n| n as u64),
             "{name}: expected {expected:?}\n{}\n{:#?}",
             show(events),
-            result.anomalies
+            result.anomalies()
         );
         result.valid == Validity::Invalid
     });
@@ -193,7 +195,7 @@ fn staleness_agrees_with_its_rules() {
         let too_stale: Vec<u64> =
             expected.iter().filter(|read| read.time_ns > max_ns).map(|read| read.index).collect();
         assert_eq!(result.stats["too_stale"].as_u64(), Some(too_stale.len() as u64), "{name}");
-        for anomaly in &result.anomalies {
+        for anomaly in &result.anomalies() {
             assert!(anomaly.ops.iter().any(|op| too_stale.contains(op)), "{name}: {anomaly:?}");
         }
         expected.iter().any(|read| read.versions > 0)
@@ -213,7 +215,7 @@ fn what_is_refuted_of_one_key_is_refuted_of_all() {
         };
         let mut violated = false;
         for check in [&SessionGuarantees::new(rules) as &dyn Check, &Causal::new(rules)] {
-            let answer = |events: &[Event]| check.check(events, &Budget::default()).valid;
+            let answer = |events: &[Event]| check.report(events, &Budget::default()).valid;
             let alone = keys.iter().any(|key| answer(&of(key)) == Validity::Invalid);
             let together = answer(events) == Validity::Invalid;
             assert!(together || !alone, "{name}, {}: {}", check.name(), show(events));

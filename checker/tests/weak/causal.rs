@@ -3,12 +3,13 @@
 use growler_checker::convergence::causal::Causal;
 use growler_checker::history::Rules;
 use growler_checker::history::{Event, HistoryBuilder, Number};
-use growler_checker::verdict::{Budget, Check, CheckResult, Validity};
+use growler_checker::verdict::{Budget, Check, Report, Validity};
 
 use super::reported_versions::{clock, number, stamp};
+use crate::support::CheckEvents;
 
-fn check(events: &[Event]) -> CheckResult {
-    Causal::default().check(events, &Budget::default())
+fn check(events: &[Event]) -> Report {
+    Causal::default().report(events, &Budget::default())
 }
 
 /// The certificate of the only anomaly, and its sentence.
@@ -19,9 +20,12 @@ fn only(events: &[Event]) -> (Vec<u64>, String) {
 /// The same, where it has a more specific name.
 fn only_named(name: &str, events: &[Event]) -> (Vec<u64>, String) {
     let result = check(events);
-    assert_eq!((result.valid, result.anomalies.len()), (Validity::Invalid, 1), "{result:#?}");
-    let anomaly = &result.anomalies[0];
-    assert_eq!((anomaly.kind.as_str(), result.names(0).last()), (name, Some("causality-violated")));
+    assert_eq!((result.valid, result.findings.len()), (Validity::Invalid, 1), "{result:#?}");
+    let anomaly = &result.findings[0].anomaly;
+    assert_eq!(
+        (anomaly.kind.as_str(), result.findings[0].names().last()),
+        (name, Some("causality-violated"))
+    );
     (anomaly.ops.clone(), anomaly.explanation.clone())
 }
 
@@ -53,7 +57,7 @@ fn an_effect_without_its_cause_through_two_others() {
     // Sessions alone do not see it.
     let sessions = growler_checker::convergence::sessions::SessionGuarantees::default();
     let events = clock(album().read(2, ()), "", "").events();
-    assert_eq!(sessions.check(&events, &Budget::default()).valid, Validity::Valid);
+    assert_eq!(sessions.report(&events, &Budget::default()).valid, Validity::Valid);
 }
 
 #[test]
@@ -113,7 +117,7 @@ fn the_later_of_two_blind_writes_is_no_effect_of_the_earlier() {
     history = stamp(history.read(2, 3), 30, "n2").on("x");
     let events = history.read(2, ()).events();
     let lww = Causal::new(Rules { lww: true, ordered_writes: true });
-    assert_eq!(lww.check(&events, &Budget::default()).valid, Validity::Valid);
+    assert_eq!(lww.report(&events, &Budget::default()).valid, Validity::Valid);
 }
 
 #[test]
@@ -148,7 +152,7 @@ fn a_value_with_two_writers_leads_to_no_cause() {
 #[test]
 fn vectors_that_do_not_fit_are_unknown() {
     let events = clock(album().read(2, ()), "", "").events();
-    let small = Causal::default().check(&events, &Budget { steps: 1, bytes: 10 });
+    let small = Causal::default().report(&events, &Budget { steps: 1, bytes: 10 });
     assert_eq!(small.valid, Validity::Unknown);
     assert!(small.unknown[0].contains("3 sessions need"), "{:?}", small.unknown);
 }

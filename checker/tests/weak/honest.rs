@@ -12,6 +12,7 @@ use growler_checker::verdict::{Budget, Check, Validity};
 
 use crate::oracle_scale::sample;
 use crate::simulation::{Replicas, Versions};
+use crate::support::{Anomalies, CheckEvents};
 
 fn histories() -> u64 {
     sample(200)
@@ -19,7 +20,7 @@ fn histories() -> u64 {
 
 fn pass(checks: &[&dyn Check], events: &[Event], name: &str) {
     for check in checks {
-        let result = check.check(events, &Budget::default());
+        let result = check.report(events, &Budget::default());
         let shown: String =
             events.iter().map(|event| serde_json::to_string(event).expect("JSON") + "\n").collect();
         assert_eq!(
@@ -27,7 +28,7 @@ fn pass(checks: &[&dyn Check], events: &[Event], name: &str) {
             Validity::Valid,
             "{name}: {}: {:#?}\n{shown}",
             check.name(),
-            result.anomalies
+            result.anomalies()
         );
     }
 }
@@ -63,7 +64,7 @@ fn clients_that_stay_with_replicas_that_copy_each_other_whole_see_no_effect_with
             let events = plan.run(seed);
             let rules = Rules::default();
             pass(&[&SessionGuarantees::new(rules), &Causal::new(rules)], &events, &format!("seed {seed}"));
-            let measured = Staleness::new(rules, None).check(&events, &Budget::default());
+            let measured = Staleness::new(rules, None).report(&events, &Budget::default());
             stale += measured.stats["by"]["eventual"]["stale"].as_u64().unwrap_or(0);
         }
         assert!(stale > histories(), "only {stale} stale reads: the histories show nothing");
@@ -77,7 +78,7 @@ fn strong_reads_of_a_leader_are_never_stale() {
         let plan = Replicas { versions, lag_us: 6_000.0, hops: 1.0, deletes: 0.2, ..base() };
         let mut stale = 0;
         for seed in 0..histories() {
-            let result = Staleness::new(Rules::default(), None).check(&plan.run(seed), &Budget::default());
+            let result = Staleness::new(Rules::default(), None).report(&plan.run(seed), &Budget::default());
             assert_eq!(
                 result.stats["by"]["strong"]["stale"].as_u64().unwrap_or(0),
                 0,

@@ -3,17 +3,18 @@
 use growler_checker::convergence::sessions::SessionGuarantees;
 use growler_checker::history::Rules;
 use growler_checker::history::{Consistency, Event, EventType, HistoryBuilder, Number, Process};
-use growler_checker::verdict::{Budget, Check, CheckResult, Validity};
+use growler_checker::verdict::{Budget, Check, Report, Validity};
 
 use super::reported_versions::{clock, number, stamp};
+use crate::support::{Anomalies, CheckEvents};
 
-fn check(events: &[Event]) -> CheckResult {
-    SessionGuarantees::default().check(events, &Budget::default())
+fn check(events: &[Event]) -> Report {
+    SessionGuarantees::default().report(events, &Budget::default())
 }
 
 /// The kinds of the anomalies, with their certificates.
 fn found(events: &[Event]) -> Vec<(String, Vec<u64>)> {
-    check(events).anomalies.into_iter().map(|anomaly| (anomaly.kind, anomaly.ops)).collect()
+    check(events).anomalies().into_iter().map(|anomaly| (anomaly.kind, anomaly.ops)).collect()
 }
 
 fn one(kind: &str, ops: &[u64]) -> Vec<(String, Vec<u64>)> {
@@ -31,7 +32,7 @@ fn a_client_that_misses_its_own_write() {
     assert_eq!(found(&events), one("read-your-writes-violated", &[0, 4]));
     let result = check(&events);
     assert_eq!(
-        result.anomalies[0].explanation,
+        result.findings[0].anomaly.explanation,
         "Process 1 wrote 5 (0.000 s to 0.001 s) as version n1/1:1, and then process 1 read 6 (0.004 s to \
          0.005 s) at version n2/1:1, which does not include version n1/1:1. A client must see its own writes."
     );
@@ -77,9 +78,9 @@ fn a_reader_that_sees_the_later_of_two_writes_only() {
     history = clock(history.read(1, 2), "n1/2:1", "n1/2:1").on("a");
     history = clock(history.read(1, ()), "", "");
     let result = check(&history.events());
-    let anomaly = &result.anomalies[0];
+    let anomaly = &result.findings[0].anomaly;
     assert_eq!((anomaly.kind.as_str(), &anomaly.ops[..]), ("monotonic-writes-violated", &[0, 2, 4, 6][..]));
-    assert_eq!(result.anomalies.len(), 1);
+    assert_eq!(result.findings.len(), 1);
     assert_eq!(
         anomaly.explanation,
         "Process 0 wrote 1 (0.000 s to 0.001 s) on key a as version n1/1:1, and then process 0 wrote 2 (0.002 \
@@ -155,9 +156,9 @@ fn timestamps_decide_where_the_last_writer_wins() {
     history = stamp(clock(history.read(1, 1), "n1/1:1", "n1/1:1"), 20, "n1");
     history = stamp(clock(history.read(0, 2), "n2/1:1", "n1/1:1 n2/1:1"), 10, "n2");
     let lww = SessionGuarantees::new(Rules { lww: true, ordered_writes: true });
-    let result = lww.check(&history.events(), &Budget::default());
+    let result = lww.report(&history.events(), &Budget::default());
     let kinds: Vec<_> =
-        result.anomalies.iter().map(|anomaly| (anomaly.kind.as_str(), &anomaly.ops[..])).collect();
+        result.anomalies().iter().map(|anomaly| (anomaly.kind.as_str(), &anomaly.ops[..])).collect();
     assert_eq!(kinds, [("read-your-writes-violated", &[0, 6][..])], "the loser is not missed, the winner is");
     assert_eq!(result.stats["orders"]["timestamp"].as_u64(), Some(1));
 }
@@ -174,9 +175,9 @@ fn numbers_and_real_time_order_versions_too() {
         assert!(found(&events).contains(&("monotonic-reads-violated".to_owned(), vec![4, 6])));
     }
     let unordered = SessionGuarantees::new(Rules { lww: false, ordered_writes: false });
-    assert_eq!(unordered.check(&plain.events(), &Budget::default()).valid, Validity::Invalid, "one writer");
+    assert_eq!(unordered.report(&plain.events(), &Budget::default()).valid, Validity::Invalid, "one writer");
     let two_writers = HistoryBuilder::new().on("k").write(0, 1).write(2, 2).read(1, 2).read(1, 1);
-    let result = unordered.check(&two_writers.events(), &Budget::default());
+    let result = unordered.report(&two_writers.events(), &Budget::default());
     assert_eq!(result.valid, Validity::Unknown);
     assert!(result.unknown[0].contains("--ordered-writes"), "{:?}", result.unknown);
 }

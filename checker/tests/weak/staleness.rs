@@ -5,12 +5,13 @@ use std::time::Duration;
 use growler_checker::convergence::staleness::Staleness;
 use growler_checker::history::Rules;
 use growler_checker::history::{Consistency, Event, HistoryBuilder};
-use growler_checker::verdict::{Budget, Check, CheckResult, Validity};
+use growler_checker::verdict::{Budget, Check, Report, Validity};
 
 use super::reported_versions::clock;
+use crate::support::CheckEvents;
 
-fn check(events: &[Event], max_ms: Option<u64>) -> CheckResult {
-    Staleness::new(Rules::default(), max_ms.map(Duration::from_millis)).check(events, &Budget::default())
+fn check(events: &[Event], max_ms: Option<u64>) -> Report {
+    Staleness::new(Rules::default(), max_ms.map(Duration::from_millis)).report(events, &Budget::default())
 }
 
 fn eventual(event: &mut Event) {
@@ -45,7 +46,7 @@ fn a_bound_is_a_gate_with_a_certificate() {
     assert_eq!(check(&behind_by_two(), Some(3)).valid, Validity::Valid, "exactly as far as is allowed");
     let result = check(&behind_by_two(), Some(2));
     assert_eq!(result.valid, Validity::Invalid);
-    let anomaly = &result.anomalies[0];
+    let anomaly = &result.findings[0].anomaly;
     assert_eq!((anomaly.kind.as_str(), &anomaly.ops[..]), ("too-stale", &[2, 6][..]));
     assert_eq!(
         anomaly.explanation,
@@ -79,14 +80,14 @@ fn the_worst_read_that_missed_a_write_is_shown_and_all_are_counted() {
     }
     let result = check(&history.events(), Some(0));
     assert_eq!(result.stats["too_stale"].as_u64(), Some(30));
-    assert_eq!(result.anomalies.len(), 1);
-    assert_eq!(result.anomalies[0].ops, [2, 62]);
+    assert_eq!(result.findings.len(), 1);
+    assert_eq!(result.findings[0].anomaly.ops, [2, 62]);
 }
 
 #[test]
 fn keys_without_versions_are_measured_in_real_time() {
     let events = HistoryBuilder::new().on("k").write(0, 1).read(1, 1).events();
     let unordered = Staleness::new(Rules { lww: false, ordered_writes: false }, None);
-    let result = unordered.check(&events, &Budget::default());
+    let result = unordered.report(&events, &Budget::default());
     assert_eq!((result.valid, &result.stats["by"]), (Validity::Valid, &check(&events, None).stats["by"]));
 }

@@ -35,7 +35,7 @@ use growler_checker::linearizability::modelled::{Modelled, Names, Said, Vocabula
 use growler_checker::model::Model;
 use growler_checker::specification::NextSteps;
 use growler_checker::verdict::interim::Interim;
-use growler_checker::verdict::{Budget, Check, CheckResult, Report};
+use growler_checker::verdict::{Budget, Check, Report};
 use parking_lot::Mutex;
 
 use self::connection::{Call, Connection, State};
@@ -84,7 +84,7 @@ impl ModelCommand {
         let reads = session.connection.reads.clone();
         let session = Mutex::new(Ok(session));
         let mut report = Modelled::new(Specification { initial, reads, session: &session })
-            .examine_with(history, budget, interim);
+            .check(history, budget, interim);
         let serial = session.into_inner()?.confirm()?;
         report.notes.extend(serial.map(|why| {
             Note::remark(format!(
@@ -108,15 +108,7 @@ impl Check for ModelCommand {
         LINEARIZABLE
     }
 
-    fn judge(&self, history: &History<'_>, budget: &Budget) -> CheckResult {
-        self.examine(history, budget).into_result(history)
-    }
-
-    fn examine(&self, history: &History<'_>, budget: &Budget) -> Report {
-        self.examine_with(history, budget, &Interim::default())
-    }
-
-    fn examine_with(&self, history: &History<'_>, budget: &Budget, interim: &Interim<'_>) -> Report {
+    fn check(&self, history: &History<'_>, budget: &Budget, interim: &Interim<'_>) -> Report {
         self.failure().map_or_else(|| self.search(history, budget, interim), Err).unwrap_or_else(|why| {
             self.failure.get_or_init(|| why);
             Report::undecided("the model command failed")

@@ -300,8 +300,9 @@ pub(crate) fn contradiction(
 
 #[cfg(test)]
 mod tests {
-    use growler_checker::history::HistoryBuilder;
+    use growler_checker::history::{History, HistoryBuilder};
     use growler_checker::linearizability::Linearizable;
+    use growler_checker::verdict::interim::Interim;
     use growler_checker::verdict::{Budget, Check};
 
     use super::*;
@@ -318,8 +319,9 @@ mod tests {
     }
 
     fn checked(events: &[Event]) -> BTreeMap<String, CheckResult> {
-        let result = Linearizable::cas_register().check(events, &Budget::default());
-        BTreeMap::from([(LINEARIZABLE.to_owned(), result)])
+        let history = History::new(events).unwrap();
+        let report = Linearizable::cas_register().check(&history, &Budget::default(), &Interim::default());
+        BTreeMap::from([(LINEARIZABLE.to_owned(), report.view())])
     }
 
     #[tokio::test]

@@ -5,6 +5,7 @@ use std::time::Duration;
 use growler_checker::dynamodb::restore::{Contents, Request, Source};
 use growler_checker::history::{Event, History, HistoryBuilder};
 use growler_checker::verdict::Budget;
+use growler_checker::verdict::interim::Interim;
 use growler_checker::{checks_for, default_promise};
 use growler_results::{Judgement, Results, report};
 use serde_json::json;
@@ -14,7 +15,9 @@ use super::section;
 fn page(model: &str, events: &[Event]) -> String {
     let history = History::new(events).unwrap();
     let check = checks_for(model, default_promise(model)).unwrap().remove(0);
-    let checks = [(check.name().to_owned(), check.judge(&history, &Budget::default()))].into();
+    let mut report = check.check(&history, &Budget::default(), &Interim::default());
+    report.explain(&history);
+    let checks = [(check.name().to_owned(), report.view())].into();
     let results = Results::new(&Judgement { checks, ..Judgement::default() }, &|_, _| false);
     let out = tempfile::tempdir().unwrap();
     let file = out.path().join("page.html");

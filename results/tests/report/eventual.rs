@@ -10,8 +10,9 @@ use growler_checker::convergence::lww::Lww;
 use growler_checker::convergence::set_full::SetFull;
 use growler_checker::convergence::staleness::Staleness;
 use growler_checker::history::Rules;
-use growler_checker::history::{Event, EventType, HistoryBuilder, Process};
+use growler_checker::history::{Event, EventType, History, HistoryBuilder, Process};
 use growler_checker::promise::checks_for;
+use growler_checker::verdict::interim::Interim;
 use growler_checker::verdict::{Budget, Check};
 use growler_results::plan::PlanFile;
 use growler_results::verdict::{Judgement, OpCounts};
@@ -129,8 +130,10 @@ pub(super) fn run(out: &Path, evil: bool) -> RunFolder {
     let began = Event { time: 1, ..Event::new(Process::Nemesis, EventType::Info, "partition", partition) };
     let of_registers: Vec<Box<dyn Check>> = checks_for("register", "causal").unwrap();
     let judge = |check: &dyn Check, events: &[Event]| {
-        let result = check.check(events, &Budget::default());
-        (check.name().to_owned(), result)
+        let history = History::new(events).unwrap();
+        let mut report = check.check(&history, &Budget::default(), &Interim::default());
+        report.explain(&history);
+        (check.name().to_owned(), report.view())
     };
     let mut checks: Vec<_> = of_registers.iter().map(|check| judge(check.as_ref(), &events)).collect();
     checks.push(judge(&SetFull::eventual(), &events));

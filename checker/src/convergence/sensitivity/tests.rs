@@ -12,6 +12,7 @@ use crate::convergence::staleness::Staleness;
 use crate::history::History;
 use crate::history::version_index::Rules;
 use crate::history::{EventType, Process, REPLICA_READ};
+use crate::verdict::validity_of;
 use serde_json::{Value, json};
 
 const PLAN: SensitivityPlan<'_> =
@@ -199,7 +200,7 @@ fn a_history_that_fails_already_is_left_out_and_each_key_is_judged_by_itself() {
         Subject::new(&History::new(&broken).unwrap(), Rules::default()).of(0),
         subject.of_key_with(&site)
     );
-    assert_eq!(check.check(&broken, &Budget::default()).valid, Validity::Invalid);
+    assert_eq!(validity_of(&check, &broken, &Budget::default()), Validity::Invalid);
     assert_eq!(tally(&check, "replica-behind", &broken), (2, 2, 2), "the broken key is left out");
 }
 
@@ -251,7 +252,7 @@ fn what_one_key_does_not_show_the_whole_history_may() {
     let history = History::new(&events).unwrap();
     let subject = Subject::new(&history, Rules::default());
     let stale = subject.changes(0, FaultKind::StaleRead, false).next().expect("a place");
-    let answer = |events: Vec<Event>| check.check(&events, &Budget::default()).valid;
+    let answer = |events: Vec<Event>| validity_of(&check, &events, &Budget::default());
     assert_eq!(answer(subject.of_key_with(&stale)), Validity::Valid);
     assert_eq!(answer(subject.with(&stale)), Validity::Invalid);
 }

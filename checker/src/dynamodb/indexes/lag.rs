@@ -6,7 +6,7 @@ use crate::finding::Op;
 use crate::history::{Event, EventType, History, INDEX_READ, Process};
 use crate::sensitivity::{Sensitivity, SensitivityPlan};
 use crate::verdict::interim::Interim;
-use crate::verdict::{Budget, Check, Report, judge_by_examining};
+use crate::verdict::{Budget, Check, Report};
 
 /// Wraps a check of registers, so that it also sees each entry that an eventually consistent index read returned as a read of
 /// that item. Findings cite the original operations.
@@ -18,14 +18,12 @@ impl<C: Check> Check for WithIndexEntries<C> {
         self.0.name()
     }
 
-    judge_by_examining!(with_interim);
-
-    fn examine_with(&self, history: &History<'_>, budget: &Budget, interim: &Interim<'_>) -> Report {
+    fn check(&self, history: &History<'_>, budget: &Budget, interim: &Interim<'_>) -> Report {
         let Some((events, origins)) = project(history) else {
-            return self.0.examine_with(history, budget, interim);
+            return self.0.check(history, budget, interim);
         };
         let mut report = match History::new(&events) {
-            Ok(projected) => self.0.examine(&projected, budget),
+            Ok(projected) => self.0.check(&projected, budget, &Interim::default()),
             Err(error) => return Report::undecided(error.to_string()),
         };
         let restore = |index: &mut u64| {

@@ -5,8 +5,11 @@
 use serde_json::{Value, json};
 
 use super::*;
+use crate::history::History;
 use crate::history::HistoryBuilder;
 use crate::history::{EventType, Process};
+use crate::verdict::Budget;
+use crate::verdict::interim::Interim;
 
 fn anomaly(ops: &[u64]) -> Anomaly {
     Anomaly::claim("nonlinearizable", ops)
@@ -268,10 +271,12 @@ fn what_the_checks_of_other_models_find_passes() {
     }
     for (model, history) in [("queue", queue), ("counter", counter), ("mutex", mutex)] {
         let checks = crate::checks_for(model, "linearizable").unwrap();
-        let result = checks[0].check(&history.events, &crate::verdict::Budget::default());
+        let result =
+            checks[0].check(&History::new(&history.events).unwrap(), &Budget::default(), &Interim::default());
+        let anomalies: Vec<_> = result.findings.iter().map(|finding| finding.anomaly.clone()).collect();
         // Two pairs of dequeues in the wrong order, three wrong sums after the first, two holders too many.
-        assert!(result.anomalies.len() >= 2, "{model}: {result:?}");
-        let answers = verify_all(&history.events, model, &result.anomalies);
+        assert!(anomalies.len() >= 2, "{model}: {result:?}");
+        let answers = verify_all(&history.events, model, &anomalies);
         assert!(answers.iter().all(Result::is_ok), "{model}: {answers:?} of {result:?}");
     }
 }

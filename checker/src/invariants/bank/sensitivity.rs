@@ -38,7 +38,8 @@ use crate::history::{Event, History, Operation, Outcome};
 use crate::sensitivity::{
     CONCURRENT, INDISTINGUISHABLE, NO_LATER_READ, Reason, Rng, Sampled, Sensitivity, SensitivityPlan, tallies,
 };
-use crate::verdict::{Budget, Check, Validity};
+use crate::verdict::interim::Interim;
+use crate::verdict::{Budget, Check, Validity, validity_of};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum FaultKind {
@@ -82,7 +83,7 @@ struct Subject<'b, 'h> {
 
 /// Measures the sensitivity. `None` if the history is not valid, or if there is no fault to measure.
 pub(super) fn measure(bank: &Bank, history: &History<'_>, plan: &SensitivityPlan<'_>) -> Option<Sensitivity> {
-    if bank.judge(history, &Budget::default()).valid != Validity::Valid {
+    if bank.check(history, &Budget::default(), &Interim::default()).valid != Validity::Valid {
         return None;
     }
     let subject = Subject::new(bank, history);
@@ -163,7 +164,7 @@ impl<'b, 'h> Subject<'b, 'h> {
         let mutation = self.mutation(fault, seed)?;
         let source = self.ledger.source.as_ref();
         if source.is_some_and(|source| self.shown(&mutation, source).is_some()) {
-            let valid = self.bank.check(&self.copy(&mutation), &Budget::default()).valid;
+            let valid = validity_of(self.bank, &self.copy(&mutation), &Budget::default());
             return if valid == Validity::Invalid { Ok(()) } else { Err(&INDISTINGUISHABLE) };
         }
         let read = self.look(&mutation).ok_or_else(|| self.excuse(&mutation))?;

@@ -3,10 +3,8 @@
 //! The notes are derived from the report's stats, so that they give the totals when the reports of several banks are
 //! merged.
 
-use crate::finding::{Note, NoteKind};
-use crate::history::History;
+use crate::verdict::Report;
 use crate::verdict::stats::{Stat, Stats};
-use crate::verdict::{CheckResult, Report};
 
 pub(crate) fn blind_spots(report: &Report) -> Vec<String> {
     let [late, unseen, bounded, unread] = [
@@ -40,12 +38,4 @@ pub(crate) fn blind_spots(report: &Report) -> Vec<String> {
         spots.push(format!("acknowledged transfers that no read follows could be lost: {unread}"));
     }
     spots
-}
-
-/// Adds a note for each violation that the check could have missed (a blind spot) to the report, and converts it to a result. Use
-/// it when the check is called directly: when it runs as part of an evaluation, that adds the notes.
-pub(crate) fn result_with_blind_spots(mut report: Report, history: &History<'_>) -> CheckResult {
-    let spots = blind_spots(&report);
-    report.notes.extend(spots.into_iter().map(|spot| Note::new(NoteKind::BlindSpot, spot)));
-    report.into_result(history)
 }

@@ -28,6 +28,7 @@ use crate::sensitivity::{
     CONCURRENT, INDETERMINATE, LOST_TRANSFER, NO_LATER_READ, REPEATED_TRANSFER, Reason, Sampled, Sensitivity,
     SensitivityPlan, UNDECIDED, tallies,
 };
+use crate::verdict::interim::Interim;
 use crate::verdict::{Budget, Check, Validity};
 
 /// This many reads before a transfer, and after it, are near it.
@@ -58,7 +59,7 @@ pub(super) fn measure(
     history: &History<'_>,
     plan: &SensitivityPlan<'_>,
 ) -> Option<Sensitivity> {
-    if check.examine(history, &Budget::default()).valid != Validity::Valid {
+    if check.check(history, &Budget::default(), &Interim::default()).valid != Validity::Valid {
         return None;
     }
 

@@ -36,7 +36,7 @@ use crate::sensitivity::{Sensitivity, SensitivityPlan};
 use crate::verdict::collector::Findings;
 use crate::verdict::interim::Interim;
 use crate::verdict::stats::Stat;
-use crate::verdict::{Budget, Check, Report, Usage, Validity, judge_by_examining};
+use crate::verdict::{Budget, Check, Report, Usage, Validity};
 
 /// The consistency models of a bank. All but the first two are isolation levels.
 pub const BANK_PROMISES: &[&str] = &[
@@ -104,9 +104,7 @@ impl Check for SerialOrder {
         self.transfers.name()
     }
 
-    judge_by_examining!(with_interim);
-
-    fn examine_with(&self, history: &History<'_>, budget: &Budget, interim: &Interim<'_>) -> Report {
+    fn check(&self, history: &History<'_>, budget: &Budget, interim: &Interim<'_>) -> Report {
         let operations = history.operations();
         let Examined { findings, remainder, is_as_reported } = match self.respects {
             // Run the `dynamodb-region` check first, because it can name the cause of a violation.
@@ -142,7 +140,7 @@ impl Check for SerialOrder {
             Answer::Impossible => {}
             Answer::Unknown => {
                 if respects != Respects::Nothing
-                    || self.transfers.examine(history, budget).valid != Validity::Valid
+                    || self.transfers.check(history, budget, &Interim::default()).valid != Validity::Valid
                 {
                     orders.gave_up();
                 }

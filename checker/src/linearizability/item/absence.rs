@@ -38,6 +38,8 @@
 //!
 //! Cost: O(m log m) for m tasks while there is one state.
 
+use std::collections::BTreeSet;
+
 use super::sweep_state::{LogId, SweepState, prune};
 use super::tasks::{ChoiceId, Task, TaskId, TaskKind, Tasks};
 use crate::collections::ids::{Id, IdVec};
@@ -124,67 +126,25 @@ struct Sweep<'t> {
     log: IdVec<LogId, (TaskId, Option<LogId>)>,
 }
 
-/// An initial state for a sweep, possibly carried over from an earlier sweep.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Start {
-    /// Whether there is no item.
-    pub(super) absent: bool,
-    pub(super) open: Vec<TaskId>,
-}
-
-impl Start {
-    /// The beginning of a history: there is no item, and nothing is open.
-    pub(super) const EMPTY: Self = Self { absent: true, open: Vec::new() };
-}
-
 /// Sweeps a whole history, in which the item is absent at first. Returns an order of the tasks, or why none was found.
 pub(super) fn sweep(tasks: &Tasks, limits: Limits) -> SweepResult {
-    let mut sweep = Sweep::new(tasks, &[Start::EMPTY]);
-    match sweep.run(None, limits) {
+    let mut sweep = Sweep::new(tasks);
+    match sweep.run(limits) {
         Ok(()) => SweepResult::Order(sweep.placed(sweep.states[0].last)),
         Err(ended) => ended,
     }
 }
 
-/// Sweeps all tasks, starting from the states `from`. `Ok` if they can be ordered from one of them; otherwise the error is
-/// `Dead` or `Undecided`. Tasks that are open in any of those states do not open again.
-pub(super) fn go_on(tasks: &Tasks, from: &[Start], limits: Limits) -> Result<(), SweepResult> {
-    Sweep::new(tasks, from).run(None, limits)
-}
-
-/// Sweeps from the states `from` up to, not including, `moment`, and returns the states from which a later sweep can resume.
-/// The error is `Dead` or `Undecided`. No zone or choice may span `moment`.
-pub(super) fn until(
-    tasks: &Tasks,
-    from: &[Start],
-    moment: Moment,
-    limits: Limits,
-) -> Result<Vec<Start>, SweepResult> {
-    let mut sweep = Sweep::new(tasks, from);
-    sweep.run(Some(moment), limits)?;
-    let start = |state: &SweepState| {
-        let lasting = sweep.lasting[state.spent..].iter().copied();
-        let due_first = state.inserts.iter().chain(&state.deletes).map(|&(_, task)| task);
-        let open =
-            state.writes.iter().chain(&state.absents).copied().chain(due_first).chain(lasting).collect();
-        Start { absent: state.absent, open }
-    };
-    Ok(sweep.states.iter().map(start).collect())
-}
-
-/// All events of the sweep, in order. Tasks that are open in one of the states `from` get only a `Due` event.
-fn steps(tasks: &Tasks, from: &[Start]) -> Vec<PackedEvent> {
+/// All events of the sweep, in order.
+fn steps(tasks: &Tasks) -> Vec<PackedEvent> {
     let mut steps = Vec::with_capacity(tasks.all.len() * 2);
-    let is_open = |at: TaskId| from.iter().any(|start| start.open.contains(&at));
     for (at, task) in tasks.all.pairs() {
         if let TaskKind::Zone { .. } = task.sort {
             steps.push(PackedEvent::new(task.open, SweepEvent::Begin(at)));
             continue;
         }
-        if !is_open(at) {
-            steps.push(PackedEvent::new(task.open, SweepEvent::Open(at)));
-        }
-        if !is_lasting(task) || is_open(at) {
+        steps.push(PackedEvent::new(task.open, SweepEvent::Open(at)));
+        if !is_lasting(task) {
             steps.push(PackedEvent::new(task.close, SweepEvent::Due(at)));
         }
     }
@@ -214,43 +174,33 @@ fn branches(states: &[SweepState], tasks: &Tasks, choice: ChoiceId) -> Vec<Sweep
 }
 
 impl<'t> Sweep<'t> {
-    fn new(tasks: &'t Tasks, from: &[Start]) -> Self {
-        let state = |start: &Start| {
-            let of_sort = |sort: TaskKind| {
-                let open = start.open.iter().copied();
-                open.filter(move |&task| tasks.all[task].sort == sort)
-            };
-            let by_due = |sort| of_sort(sort).map(|task| (tasks.all[task].close, task)).collect();
-            SweepState {
-                absent: start.absent,
-                busy_until: Moment::START,
-                writes: of_sort(TaskKind::Write).collect(),
-                absents: of_sort(TaskKind::Absent).collect(),
-                inserts: by_due(TaskKind::Insert),
-                deletes: by_due(TaskKind::Delete),
-                spent: 0,
-                chosen: Vec::new(),
-                last: None,
-            }
+    fn new(tasks: &'t Tasks) -> Self {
+        let start = SweepState {
+            absent: true,
+            busy_until: Moment::START,
+            writes: Vec::new(),
+            absents: Vec::new(),
+            inserts: BTreeSet::new(),
+            deletes: BTreeSet::new(),
+            spent: 0,
+            chosen: Vec::new(),
+            last: None,
         };
         Self {
             tasks,
             lasting: Vec::new(),
-            steps: steps(tasks, from),
-            states: from.iter().map(state).collect(),
+            steps: steps(tasks),
+            states: vec![start],
             log: Vec::with_capacity(tasks.all.len()).into(),
         }
     }
 
-    /// Processes all events, or those before `until`.
-    fn run(&mut self, until: Option<Moment>, limits: Limits) -> Result<(), SweepResult> {
+    /// Processes all events.
+    fn run(&mut self, limits: Limits) -> Result<(), SweepResult> {
         let mut spent = 0;
         let mut states = std::mem::take(&mut self.states);
         for at in 0..self.steps.len() {
             let (now, event) = self.steps[at].parts();
-            if until.is_some_and(|until| until <= now) {
-                break;
-            }
             spent += states.len() as u64;
             if spent > limits.steps {
                 return Err(SweepResult::Undecided { at: now, why: Exhausted::Steps });
@@ -274,7 +224,7 @@ impl<'t> Sweep<'t> {
             }
         }
         for state in &mut states {
-            self.leave_zone(state, until.unwrap_or(END));
+            self.leave_zone(state, END);
         }
         self.states = states;
         Ok(())

@@ -50,7 +50,7 @@ pub(super) enum Subject {
     /// A job that is in no block.
     Job(JobId),
     /// Neither a block nor a single job. The task is an optional conditional delete together with the unobserved writes
-    /// that it depends on (see [`Task::ending`]), or was carried over from the discarded part of a window.
+    /// that it depends on (see [`Task::ending`]).
     Nothing,
 }
 
@@ -148,14 +148,6 @@ impl Tasks {
         }
         tasks.optional_deletes(&deletes, zones);
         Ok(tasks)
-    }
-
-    /// Removes from `choices` those between optional deletes that belong to no block. The tasks themselves stay. Such choices
-    /// are last in the list, so the other ids remain valid.
-    pub(super) fn forget_choices_of_nothing(&mut self) {
-        let of_blocks =
-            self.choices.iter().filter(|choice| self.all[choice.first].subject != Subject::Nothing);
-        self.choices = of_blocks.copied().collect();
     }
 
     /// The moments at which the first task of a choice opens and the last one closes.

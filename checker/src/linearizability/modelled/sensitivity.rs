@@ -6,6 +6,7 @@ use crate::collections::index_sort::IndexSort;
 use crate::history::{History, Operation};
 use crate::linearizability::mutants::{Candidates, copied};
 use crate::sensitivity::{Sensitivity, SensitivityPlan};
+use crate::verdict::interim::Interim;
 use crate::verdict::{Budget, Check, Validity};
 
 /// One fault that can be injected into an object's history.
@@ -42,7 +43,9 @@ pub(crate) fn measure(
     for (object, fault) in faults {
         candidates.add(fault.kind, fault.amid_writes, (object, fault));
     }
-    if candidates.is_empty() || check.judge(history, &Budget::default()).valid != Validity::Valid {
+    if candidates.is_empty()
+        || check.check(history, &Budget::default(), &Interim::default()).valid != Validity::Valid
+    {
         return None;
     }
     candidates.measure(check, plan, |(object, fault)| {

@@ -68,7 +68,7 @@ impl Problem {
             Need::Is(value) if !self.initial.contains(&value) => each(value),
             Need::Is(_) | Need::Not(_) | Need::Any | Need::Never => {}
         };
-        precheck::find(&self.jobs, set, need)
+        precheck::find_unexplained(&self.jobs, set, need)
     }
 
     fn solve_in_general(&self, limits: Limits) -> Solution {

@@ -14,13 +14,14 @@ use crate::linearizability::{Linearizable, Problem};
 use crate::sensitivity::{AT_END, LEAST, Rng, Sensitivity, SensitivityPlan};
 use crate::specification::register::{ABSENT, Need, RegisterOp, Symbol};
 use crate::verdict::features::EXPIRY;
+use crate::verdict::validity_of;
 use crate::verdict::{Budget, Check, Validity};
 
 const LIMITS: Limits = Limits { steps: 1_000_000, bytes: 1 << 26 };
 
 fn measured(events: &[Event]) -> Sensitivity {
     let check = Linearizable::cas_register();
-    assert_eq!(check.check(events, &Budget::default()).valid, Validity::Valid, "only such are measured");
+    assert_eq!(validity_of(&check, events, &Budget::default()), Validity::Valid, "only such are measured");
     check.sensitivity(&History::new(events).unwrap(), &SensitivityPlan::new(1)).unwrap()
 }
 

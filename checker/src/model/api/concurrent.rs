@@ -19,7 +19,7 @@ use crate::linearizability::modelled::{
 use crate::specification::Model;
 use crate::verdict::features::{Attempts, FeatureStatus, FeatureSupport, TRIES};
 use crate::verdict::interim::Interim;
-use crate::verdict::{Budget, Check, Report, Validity, judge_by_examining};
+use crate::verdict::{Budget, Check, Report, Validity};
 
 const MODEL: &str = "api-concurrent";
 
@@ -39,9 +39,7 @@ impl Check for Concurrent {
         "linearizable"
     }
 
-    judge_by_examining!(with_interim);
-
-    fn examine_with(&self, history: &History<'_>, budget: &Budget, interim: &Interim<'_>) -> Report {
+    fn check(&self, history: &History<'_>, budget: &Budget, interim: &Interim<'_>) -> Report {
         let creations = history.operations().iter().filter(|operation| operation.f() == "CreateTable");
         let schema = |operation| match &request(operation, MODEL).ok()?.request.call {
             Call::CreateTable(schema) => Some((schema.name.clone(), Arc::new(schema.clone()))),
@@ -50,11 +48,11 @@ impl Check for Concurrent {
         let schemas: BTreeMap<_, _> = creations.filter_map(schema).collect_tree();
         let budget = &Budget { steps: budget.steps / STEP_COST, ..*budget };
         let check = |is_lenient| Modelled::new(Items { schemas: &schemas, is_lenient });
-        let mut report = check(false).examine(history, budget);
+        let mut report = check(false).check(history, budget, &Interim::default());
         // Check again, letting the server accept invalid writes. Accepting one is not a concurrency bug, and the model
         // `api` only warns of it.
         if report.valid == Validity::Invalid {
-            let lenient = check(true).examine_with(history, budget, interim);
+            let lenient = check(true).check(history, budget, interim);
             report = match lenient.valid {
                 Validity::Invalid => lenient,
                 Validity::Valid | Validity::Unknown => {

@@ -4,7 +4,7 @@
 use super::{cases, continuous, request};
 use crate::history::History;
 use crate::verdict::interim::Interim;
-use crate::verdict::{Budget, Check, Report, judge_by_examining};
+use crate::verdict::{Budget, Check, Report};
 
 pub(super) struct Api {
     /// Whether warnings are violations.
@@ -16,9 +16,7 @@ impl Check for Api {
         "api"
     }
 
-    judge_by_examining!(with_interim);
-
-    fn examine_with(&self, history: &History<'_>, _: &Budget, interim: &Interim<'_>) -> Report {
+    fn check(&self, history: &History<'_>, _: &Budget, interim: &Interim<'_>) -> Report {
         let first = history.operations().first().and_then(|operation| request(operation, "api").ok());
         if first.is_none_or(|recorded| recorded.role.is_none()) {
             return continuous::check(history, self.is_exact);

@@ -18,7 +18,6 @@ use super::opening::{Accounts, uses_bank};
 use super::reports;
 use crate::history::{History, Key, OPEN_ACCOUNT, Operation};
 use crate::invariants::bank::{Balances, Bank};
-use crate::invariants::transfers::result_with_blind_spots;
 use crate::invariants::transfers::serial::{check_of_transfers, order_of, orders_only_sessions};
 use crate::provenance::{ObjectKind, Provenance};
 use crate::sensitivity::ending::adjust_end_tallies;
@@ -26,7 +25,7 @@ use crate::sensitivity::{Sensitivity, SensitivityPlan};
 use crate::verdict::collector::Findings;
 use crate::verdict::interim::Interim;
 use crate::verdict::stats::{Stat, Stats};
-use crate::verdict::{Budget, Check, CheckResult, Report, Validity};
+use crate::verdict::{Budget, Check, Report, Validity};
 
 /// The weakest level of a bank that includes every session level, and composes.
 const REAL_TIME: &str = "strict-serializable";
@@ -129,7 +128,7 @@ impl EachBank {
         interim: &Interim<'_>,
     ) -> Report {
         let mut of_openings = Findings::new();
-        let examine = |check: &dyn Check, part: &History<'_>| check.examine_with(part, budget, interim);
+        let examine = |check: &dyn Check, part: &History<'_>| check.check(part, budget, interim);
         let mut report =
             self.with_bank(history, operations, &mut of_openings, examine).unwrap_or_else(Report::undecided);
         reports::add(&mut report, of_openings.report());
@@ -173,7 +172,7 @@ impl EachBank {
             history.operations().iter().filter(|operation| uses_bank(operation)).map(Operation::key);
         let has_several = keys.next().is_some_and(|first| keys.any(|other| other != first));
         let in_real_time = Self { promise: REAL_TIME.to_owned(), ..self.clone() };
-        has_several && in_real_time.examine(history, budget).valid != Validity::Valid
+        has_several && in_real_time.check(history, budget, &Interim::default()).valid != Validity::Valid
     }
 }
 
@@ -182,15 +181,7 @@ impl Check for EachBank {
         self.name
     }
 
-    fn judge(&self, history: &History<'_>, budget: &Budget) -> CheckResult {
-        result_with_blind_spots(self.examine(history, budget), history)
-    }
-
-    fn examine(&self, history: &History<'_>, budget: &Budget) -> Report {
-        self.examine_with(history, budget, &Interim::default())
-    }
-
-    fn examine_with(&self, history: &History<'_>, budget: &Budget, interim: &Interim<'_>) -> Report {
+    fn check(&self, history: &History<'_>, budget: &Budget, interim: &Interim<'_>) -> Report {
         if let Some(stray) = first_stray(history) {
             return Report::undecided(format!("event {}: a bank needs {SAME_KEY}", stray.index));
         }

@@ -24,7 +24,7 @@ use crate::specification::counter::{Counter, CounterOp};
 use crate::verdict::collector::Findings;
 use crate::verdict::interim::Interim;
 use crate::verdict::stats::Stat;
-use crate::verdict::{Budget, Check, Report, Validity, judge_by_examining};
+use crate::verdict::{Budget, Check, Report, Validity};
 
 /// The search's budget in steps per operation. A search that needs more rarely finishes.
 const STEPS_EACH: u64 = 150;
@@ -40,12 +40,12 @@ impl Check for LinearizableCounter {
         Modelled::new(Counter).name()
     }
 
-    judge_by_examining!(with_interim);
-
-    fn examine_with(&self, history: &History<'_>, budget: &Budget, interim: &Interim<'_>) -> Report {
+    fn check(&self, history: &History<'_>, budget: &Budget, interim: &Interim<'_>) -> Report {
         let steps = budget.steps.min(LEAST_STEPS.max(STEPS_EACH * history.operations().len() as u64));
-        let mut result = Modelled::new(Counter).examine_with(history, &Budget { steps, ..*budget }, interim);
-        if result.valid == Validity::Unknown && Bounded.examine(history, budget).valid == Validity::Valid {
+        let mut result = Modelled::new(Counter).check(history, &Budget { steps, ..*budget }, interim);
+        if result.valid == Validity::Unknown
+            && Bounded.check(history, budget, &Interim::default()).valid == Validity::Valid
+        {
             for reason in &mut result.unknown {
                 reason.push_str(
                     "; the bounds hold for every read, which is all that Jepsen's counter check requires: \
@@ -69,9 +69,7 @@ impl Check for Bounded {
         "bounds"
     }
 
-    judge_by_examining!(with_interim);
-
-    fn examine_with(&self, history: &History<'_>, _budget: &Budget, interim: &Interim<'_>) -> Report {
+    fn check(&self, history: &History<'_>, _budget: &Budget, interim: &Interim<'_>) -> Report {
         let objects = match Modelled::new(Counter).objects(history) {
             Ok(objects) => objects,
             Err(error) => return Report::undecided(error.to_string()),
@@ -153,9 +151,7 @@ impl Check for EventualCounter {
         "final-sum"
     }
 
-    judge_by_examining!();
-
-    fn examine(&self, history: &History<'_>, _budget: &Budget) -> Report {
+    fn check(&self, history: &History<'_>, _budget: &Budget, _: &Interim<'_>) -> Report {
         if let Err(error) = Modelled::new(Counter).validate(history) {
             return Report::undecided(error.to_string());
         }

@@ -288,12 +288,7 @@ impl Lists {
 
     /// The first version in `versions` that is a write, skipping phantom and duplicate elements. Returns `Some(NONE)`
     /// if there is no write, and `None` if a skipped position may hide one or too many were skipped.
-    fn first_write<'v>(
-        &self,
-        parsed: &ParsedHistory<'_>,
-        key: u32,
-        versions: impl Iterator<Item = &'v u32>,
-    ) -> Option<u32> {
+    fn first_write<'v>(&self, key: u32, versions: impl Iterator<Item = &'v u32>) -> Option<u32> {
         for (skipped, &write) in versions.enumerate() {
             if write != NONE {
                 return Some(write);
@@ -303,25 +298,6 @@ impl Lists {
             }
         }
         Some(NONE)
-    }
-
-    /// The transactions that determine the latest state of the wanted keys: the longest reader, the writers of the last
-    /// `count` versions, and those whose appends were never read.
-    pub(crate) fn newest(&self, parsed: &ParsedHistory<'_>, is_wanted: &[bool], count: usize) -> Vec<u32> {
-        let mut newest = Vec::new();
-        for key in (0..is_wanted.len() as u32).filter(|&key| is_wanted[key as usize]) {
-            let shown = self.versions(key).iter().rev().take(count).filter(|&&write| write != NONE);
-            newest.extend(shown.map(|&write| parsed.writes[write as usize].by));
-            let longest = Some(self.longest[key as usize]).filter(|&read| read != NONE);
-            newest.extend(longest.map(|read| parsed.reads[read as usize].by));
-        }
-        let is_unread = |(write, at): &(&Write, usize)| {
-            is_wanted[write.key as usize]
-                && self.positions[*at] == NONE
-                && parsed.operation(write.by).outcome() != Outcome::Fail
-        };
-        newest.extend(parsed.writes.iter().zip(0..).filter(is_unread).map(|(write, _)| write.by));
-        newest
     }
 
     /// Adds to `edges` the write-write, write-read and read-write dependencies of the keys that have a version order. Each
@@ -339,7 +315,7 @@ impl Lists {
         let unread = self.unread(parsed, happened);
         // The unread appends follow the last one that was read.
         for &(key, writer) in &unread {
-            let last = self.first_write(parsed, key, self.versions(key).iter().rev());
+            let last = self.first_write(key, self.versions(key).iter().rev());
             if let Some(last) = last.filter(|&last| last != NONE) {
                 edges.add(by(last), writer, Relation::Write, key);
             }
@@ -347,12 +323,12 @@ impl Lists {
         let unordered = join_groups(parsed.keys.len(), &unread, edges);
         for read in parsed.reads.iter().filter(|read| self.is_clear(read.key)) {
             let (versions, seen) = (self.versions(read.key), read.length());
-            let last = self.first_write(parsed, read.key, versions[..seen].iter().rev());
+            let last = self.first_write(read.key, versions[..seen].iter().rev());
             if let Some(last) = last.filter(|&last| last != NONE) {
                 edges.add(by(last), read.by, Relation::Read, read.key);
             }
             let missed = read.missed();
-            match self.first_write(parsed, read.key, versions[seen..].iter()) {
+            match self.first_write(read.key, versions[seen..].iter()) {
                 Some(NONE) => unordered.after(edges, read.by, read.key, missed),
                 Some(next) => edges.add(read.by, by(next), missed, read.key),
                 None => {}

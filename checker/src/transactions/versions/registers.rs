@@ -133,26 +133,6 @@ impl Registers {
         !self.emptied[key as usize]
     }
 
-    /// The transactions that wrote the last `count` known versions of each key that is true in `is_wanted`. It starts at the
-    /// last committed write that nothing replaced, and follows the versions that each writer read.
-    pub(crate) fn newest(&self, parsed: &ParsedHistory<'_>, is_wanted: &[bool], count: usize) -> Vec<u32> {
-        let mut last = vec![NONE; is_wanted.len()];
-        for (write, at) in parsed.writes.iter().zip(0..) {
-            let is_last = write.is_last && self.next[at as usize] == NONE && parsed.is_committed(write.by);
-            if is_last && is_wanted[write.key as usize] {
-                last[write.key as usize] = at;
-            }
-        }
-        let is_known = |&write: &u32| write != NONE;
-        let replaced = |write: &u32| {
-            let read = Some(parsed.writes[*write as usize].after).filter(is_known)?;
-            Some(self.shown[read as usize]).filter(is_known)
-        };
-        let versions = last.into_iter().filter(is_known);
-        let versions = versions.flat_map(|last| std::iter::successors(Some(last), replaced).take(count));
-        versions.map(|write| parsed.writes[write as usize].by).collect()
-    }
-
     /// Adds the dependencies that hold in every version order.
     pub(crate) fn relate(&self, parsed: &ParsedHistory<'_>, happened: &[bool], edges: &mut Edges) {
         let by = |write: u32| parsed.writes[write as usize].by;

@@ -6,6 +6,7 @@ use growler_checker::{Evaluation, Options};
 use serde_json::json;
 
 use crate::causes::support::{evaluated, evaluated_with};
+use crate::support::Anomalies;
 
 #[derive(Debug, Clone, Copy)]
 enum Step {
@@ -16,6 +17,7 @@ enum Step {
 }
 
 use Step::{Add, Failed, Final, Read};
+use growler_checker::verdict::Report;
 
 fn counter(promise: &str, steps: &[Step]) -> Evaluation {
     let step = |history: HistoryBuilder, (reader, step): (u64, &Step)| match *step {
@@ -36,8 +38,8 @@ fn names(evaluation: &Evaluation) -> Vec<&str> {
 }
 
 fn sentences(evaluation: &Evaluation) -> Vec<String> {
-    let checks = evaluation.checks();
-    checks.values().flat_map(|result| &result.anomalies).map(|found| found.explanation.clone()).collect()
+    let checks = &evaluation.reports;
+    checks.values().flat_map(Report::anomalies).map(|found| found.explanation.clone()).collect()
 }
 
 #[test]

@@ -1,8 +1,10 @@
 //! Checks that lie or break, and what becomes of the verdict.
 
+use growler_checker::finding::{Facts, Finding};
 use growler_checker::history::{Event, HistoryBuilder};
 use growler_checker::linearizability::Linearizable;
-use growler_checker::verdict::{Anomaly, Check, CheckResult, Validity};
+use growler_checker::verdict::interim::Interim;
+use growler_checker::verdict::{Anomaly, Check, Report, Validity};
 use growler_results::verdict::input::VerdictInput;
 use growler_results::verdict::{Expectations, OpCounts, Results, Verdict};
 
@@ -16,10 +18,13 @@ impl Check for Tampered {
         "linearizable"
     }
 
-    fn judge(&self, history: &History<'_>, budget: &Budget) -> CheckResult {
-        let mut result = Linearizable::cas_register().judge(history, budget);
-        self.0(&mut result.anomalies);
-        result
+    fn check(&self, history: &History<'_>, budget: &Budget, _: &Interim<'_>) -> Report {
+        let mut report = Linearizable::cas_register().check(history, budget, &Interim::default());
+        let mut anomalies = report.findings.iter().map(|finding| finding.anomaly.clone()).collect();
+        self.0(&mut anomalies);
+        report.findings =
+            anomalies.into_iter().map(|anomaly| Finding::of(anomaly, Facts::Unstated)).collect();
+        report
     }
 }
 
@@ -30,7 +35,7 @@ impl Check for Broken {
         "sessions"
     }
 
-    fn judge(&self, history: &History<'_>, _: &Budget) -> CheckResult {
+    fn check(&self, history: &History<'_>, _: &Budget, _: &Interim<'_>) -> Report {
         panic!("{} events are too many", history.events().len())
     }
 }

@@ -6,6 +6,7 @@ use std::time::Duration;
 use growler_checker::dynamodb::add_checks;
 use growler_checker::history::{Event, EventType, History, Number, Process};
 use growler_checker::promise::Terms;
+use growler_checker::verdict::interim::Interim;
 use growler_checker::verdict::{Budget, Validity};
 use growler_workloads::Observer;
 use growler_workloads::dynamodb::{Caps, Client, ClientConfig, ClientFactory, Endpoint, Identity, exchange};
@@ -100,7 +101,7 @@ impl Session {
         let mut worst = Validity::Valid;
         for check in checks.iter().rev() {
             if worst != Validity::Invalid {
-                worst = worst.max(check.judge(&history, &Budget::default()).valid);
+                worst = worst.max(check.check(&history, &Budget::default(), &Interim::default()).valid);
             }
         }
         worst

@@ -6,6 +6,7 @@ use std::time::Duration;
 use growler_checker::dynamodb::restore::{Contents, NAME, RESTORE, Request, Source};
 use growler_checker::history::{self, Event, EventType, Process, TRANSACTION};
 use growler_checker::verdict::Budget;
+use growler_checker::verdict::interim::Interim;
 use growler_checker::{checks_for, default_promise};
 use serde_json::{Value, json};
 
@@ -163,8 +164,10 @@ impl Oracle {
         let local = self.as_seen_at_home();
         let events = restore_history(&local, window, rows, index);
         let check = checks_for(NAME, default_promise(NAME)).unwrap().remove(0);
-        let result = check.judge(&history::History::new(&events).unwrap(), &Budget::default());
-        if let Some(anomaly) = result.anomalies.first() {
+        let history = history::History::new(&events).unwrap();
+        let mut result = check.check(&history, &Budget::default(), &Interim::default());
+        result.explain(&history);
+        if let Some(anomaly) = result.findings.first().map(|finding| &finding.anomaly) {
             return Err(self.broken(&anomaly.kind, anomaly.explanation.clone()).on(&anomaly.key));
         }
         // It may be undecided for lack of writes around the window, but it must have read the restore.

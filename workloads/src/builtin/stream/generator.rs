@@ -152,8 +152,9 @@ impl Generator for StreamGenerator {
 
 #[cfg(test)]
 mod tests {
-    use growler_checker::history::Process;
-    use growler_checker::verdict::{Budget, CheckResult, Validity};
+    use growler_checker::history::{History, Process};
+    use growler_checker::verdict::interim::Interim;
+    use growler_checker::verdict::{Budget, Report, Validity};
 
     use super::*;
     use crate::registry::tests::shape;
@@ -175,11 +176,7 @@ mod tests {
 
     /// One second of load on a stream that delays each record by so many seconds, and loses those of the chosen writes.
     /// Returns the check's result, and the second at which the run ended.
-    fn simulate(
-        deadline: Deadline,
-        delay: u64,
-        mut loses: impl FnMut(&Invocation) -> bool,
-    ) -> (CheckResult, u64) {
+    fn simulate(deadline: Deadline, delay: u64, mut loses: impl FnMut(&Invocation) -> bool) -> (Report, u64) {
         let mut generator = StreamGenerator::new(&shape(), deadline);
         let (mut items, mut queue, mut events) = (BTreeMap::new(), Vec::<(u64, Value)>::new(), Vec::new());
         for tick in 0_u64.. {
@@ -195,7 +192,8 @@ mod tests {
                 Next::Wait(_) => continue,
                 Next::Done => {
                     let check = growler_checker::checks_for("stream", "dynamodb-region").unwrap().remove(0);
-                    return (check.check(&events, &Budget::default()), tick / 100);
+                    let history = History::new(&events).unwrap();
+                    return (check.check(&history, &Budget::default(), &Interim::default()), tick / 100);
                 }
             };
             let mut result = op.value.clone();
@@ -229,7 +227,7 @@ mod tests {
     fn a_late_stream_is_valid_as_soon_as_it_catches_up() {
         for delay in [0, 13, 45] {
             let (result, ended) = simulate(Deadline::unbounded(MINUTE), delay, |_| false);
-            assert_eq!((result.valid, result.warnings().count(), ended), (Validity::Valid, 0, delay + 1));
+            assert_eq!((result.valid, result.notes.len(), ended), (Validity::Valid, 0, delay + 1));
         }
         // Repeated closing writes are still on their way at the last poll.
         assert_eq!(simulate(Deadline::bound(MINUTE), 45, |_| false).0.valid, Validity::Valid);
@@ -251,7 +249,7 @@ mod tests {
         for lost in [0, 50, 99, 101] {
             let mut writes = 0..;
             let (result, ended) = simulate(Deadline::unbounded(MINUTE), 13, |_| writes.next() == Some(lost));
-            assert_eq!((result.anomalies.len(), &result.unknown[..]), (1, &[][..]), "{lost}: {result:?}");
+            assert_eq!((result.findings.len(), &result.unknown[..]), (1, &[][..]), "{lost}: {result:?}");
             assert!(ended < 30, "{lost}: {ended}");
         }
         let is_closing = |op: &Invocation| op.via.as_deref() == Some("closing");

@@ -8,6 +8,7 @@ use super::*;
 use crate::anomaly;
 use crate::history::{EventType, History, HistoryBuilder, Process};
 use crate::sensitivity::Tally;
+use crate::verdict::interim::Interim;
 
 const PLAN: SensitivityPlan<'_> =
     SensitivityPlan { seed: 1, injections: 100, operations: 1_000_000, found: &[], stop: None };
@@ -168,14 +169,20 @@ fn the_quick_answer_is_that_of_the_check_of_the_whole_copy() {
         let events = honest(seed, 40);
         let history = History::new(&events).unwrap();
         for bank in [Bank::new(books.clone()), Bank::from_history()] {
-            assert_eq!(bank.check(&events, &Budget::default()).valid, Validity::Valid, "seed {seed}");
+            assert_eq!(
+                bank.check(&history, &Budget::default(), &Interim::default()).valid,
+                Validity::Valid,
+                "seed {seed}"
+            );
             let subject = Subject::new(&bank, &history);
             for kind in FaultKind::ALL {
                 for site in 0..subject.site_count(kind) {
                     let fault = Fault { kind, site };
                     let quick = subject.outcome(fault, seed).is_ok();
                     let copy = subject.mutation(fault, seed).map(|mutation| subject.copy(&mutation));
-                    let answer = copy.map(|copy| bank.check(&copy, &Budget::default()));
+                    let answer = copy.map(|copy| {
+                        bank.check(&History::new(&copy).unwrap(), &Budget::default(), &Interim::default())
+                    });
                     let whole = answer.as_ref().is_ok_and(|answer| answer.valid == Validity::Invalid);
                     let below_zero =
                         answer.is_ok_and(|answer| answer.stats.contains_key(anomaly::NEGATIVE_VALUE));
