@@ -65,7 +65,7 @@ pub fn find(name: &str) -> Option<&'static AnomalyKind> {
     catalogue().iter().find(|kind| kind.name == name)
 }
 
-/// Whether the name `named` matches the anomaly `found`: it is the same, a more general one, or a former name of it.
+/// Whether the name `named` matches the anomaly `found`: it is the same, or a more general one.
 ///
 /// ```
 /// use growler_checker::anomaly::admits;
@@ -74,14 +74,7 @@ pub fn find(name: &str) -> Option<&'static AnomalyKind> {
 /// ```
 #[must_use]
 pub fn admits(named: &str, found: &str) -> bool {
-    let mut current = Some(found);
-    while let Some(name) = current {
-        if name == named {
-            return true;
-        }
-        current = find(name).and_then(|kind| kind.parent);
-    }
-    Descriptor::of(found).is_some_and(|anomaly| anomaly.formerly.iter().any(|former| admits(named, former)))
+    std::iter::successors(Some(found), |name| find(name)?.parent).any(|name| name == named)
 }
 
 #[cfg(test)]
@@ -100,13 +93,6 @@ mod tests {
     }
 
     #[test]
-    fn a_former_name_has_none_of_its_own_so_that_matching_ends() {
-        for former in Descriptor::all().flat_map(|anomaly| anomaly.formerly) {
-            assert!(Descriptor::of(former).unwrap().formerly.is_empty(), "{former}");
-        }
-    }
-
-    #[test]
     fn an_unknown_name_is_neither_mild_nor_a_loss() {
         let severities = [STALE_READ, "unlisted", dynamodb::LOST_INCREMENT].map(Severity::of);
         assert_eq!(severities, [Severity::Stale, Severity::Inconsistent, Severity::Lost]);
@@ -117,7 +103,9 @@ mod tests {
         assert!(admits("not-recovered", "not-recovered"));
         assert!(admits("wrong-total", "torn-read"));
         assert!(!admits("nonlinearizable", "wrong-total"));
-        assert!(admits("nonserializable", "lost-stream-record") && admits("stale-read", "stale-index-entry"));
+        assert!(
+            !admits("nonserializable", "lost-stream-record") && !admits("stale-read", "stale-index-entry")
+        );
         assert!(!admits("stale-read", "page-out-of-order") && !admits("stale-image", "early-expiry"));
         assert!(admits("unlisted", "unlisted"), "a name always admits itself");
     }

@@ -5,6 +5,7 @@ pub(crate) mod contents;
 mod details;
 pub mod directory;
 pub mod exchanges;
+pub mod former_names;
 pub(crate) mod leaders;
 pub(crate) mod maintenance;
 pub mod node_log;

@@ -17,8 +17,6 @@ pub struct Descriptor {
     pub cause: CauseRule,
     /// Whether a response showed a value after it was replaced. The report then looks for the newer value.
     pub outdated: bool,
-    /// The names under which earlier releases reported the same defect. `--allow` and `--expect` still match them.
-    pub formerly: &'static [&'static str],
     pub script: Script,
     /// What a correct system does instead, for a bug report. With `None`, the report quotes the consistency model.
     pub expected: Option<&'static str>,

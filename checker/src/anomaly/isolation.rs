@@ -42,7 +42,6 @@ macro_rules! cycle {
             severity: Inconsistent,
             cause: $cause,
             outdated: false,
-            formerly: &[],
             script: Replay,
             expected: Some(expected::SERIALIZABLE),
         }
@@ -53,13 +52,13 @@ anomalies! {
     NONSERIALIZABLE = "nonserializable",
         about: "no serial order of the transactions explains their results",
         parent: None, severity: Inconsistent, cause: General(LostWrites), outdated: false,
-        formerly: &[], script: Replay, expected: Some(expected::SERIALIZABLE);
+        script: Replay, expected: Some(expected::SERIALIZABLE);
     ..cycles!(G0, General(LostWrites), "dirty write", "of write-write dependencies");
     ..cycles!(G1C, General(Reads), "circular information flow", "of write-read and write-write dependencies");
     FRACTURED_READ = "fractured-read",
         about: "a transaction observed only some of another transaction's writes",
         parent: Some(NONSERIALIZABLE), severity: Inconsistent, cause: Inferred(Atomicity), outdated: false,
-        formerly: &[], script: Replay, expected: Some(expected::SERIALIZABLE);
+        script: Replay, expected: Some(expected::SERIALIZABLE);
     ..cycles!(G_SINGLE, General(Reads), "read skew", "with exactly one anti-dependency (a read that missed a write)");
     ..cycles!(G_NONADJACENT, General(Reads), "long fork",
         "with non-adjacent anti-dependencies (reads that missed a write)");
@@ -68,14 +67,14 @@ anomalies! {
         about: "a transaction read another's intermediate state: a value that the writer overwrote or appended to \
             before it committed (G1b)",
         parent: Some(NONSERIALIZABLE), severity: Inconsistent, cause: General(LostWrites), outdated: false,
-        formerly: &[], script: Replay, expected: Some(expected::SERIALIZABLE);
+        script: Replay, expected: Some(expected::SERIALIZABLE);
     INTERNAL = "internal",
         about: "a transaction's read missed its own earlier write",
         parent: Some(NONSERIALIZABLE), severity: Inconsistent, cause: General(LostWrites), outdated: false,
-        formerly: &[], script: Replay, expected: Some(expected::SERIALIZABLE);
+        script: Replay, expected: Some(expected::SERIALIZABLE);
     INCOMPATIBLE_ORDER = "incompatible-order",
         about: "reads disagree on the order of a list: two reads returned its elements in different orders, or one \
             transaction's appends were out of order",
         parent: Some(NONSERIALIZABLE), severity: Inconsistent, cause: General(LostWrites), outdated: false,
-        formerly: &[], script: Replay, expected: Some(expected::SERIALIZABLE);
+        script: Replay, expected: Some(expected::SERIALIZABLE);
 }

@@ -354,7 +354,7 @@ impl CheckCommand {
 
     /// `--allow` and `--expect`, each from the command line or else from the run.
     fn expectations(&self, run: Option<&RecordedRun>) -> Expectations {
-        let recorded = run.map(|run| run.test.expectations()).unwrap_or_default();
+        let recorded = run.map(RecordedRun::expectations).unwrap_or_default();
         let first = |mine: &[String], recorded| if mine.is_empty() { recorded } else { mine.to_vec() };
         Expectations {
             allow: first(&self.allow, recorded.allow),

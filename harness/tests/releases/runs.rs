@@ -5,6 +5,7 @@ use std::path::Path;
 
 use growler_checker::anomaly::{admits, find};
 use growler_nemesis::scenario::stored_plan::StoredPlan;
+use growler_results::files::former_names::recorded_expectations;
 use growler_results::{Results, TestFile};
 use serde_json::{Value, json};
 
@@ -28,8 +29,10 @@ fn each_run(mut test: impl FnMut(&str, &str, &Value)) {
 /// Runs in which a release gave a wrong name: here a dirty write, to a lost record.
 const CORRECTED: [&str; 1] = ["b6563cb/stream+stream-record-lost"];
 
-/// Whether `--allow` with these names matches every finding.
-fn is_covered(results: &Value, allowed: &BTreeSet<&str>) -> bool {
+/// Whether every finding in `results` would be allowed, had the run that stored `recorded` allowed all that it found.
+fn is_covered(results: &Value, recorded: &Value) -> bool {
+    let test = serde_json::from_value(json!({"options": {"allow": anomaly_types(recorded)}})).unwrap();
+    let allowed = recorded_expectations(&test, &serde_json::from_value(recorded.clone()).unwrap()).allow;
     let results: Results = serde_json::from_value(results.clone()).unwrap();
     let is_allowed = |name| allowed.iter().any(|allowed| admits(allowed, name));
     results.findings.iter().all(|finding| finding.names().any(is_allowed))
@@ -73,11 +76,40 @@ fn check_keeps_the_verdict_anomalies_and_fields() {
         assert!(then.is_empty() == now.is_empty(), "{label} had {then:?} and has {now:?}");
         // An `--allow` list with the names that the release reported still covers all that is found.
         let is_corrected = CORRECTED.contains(&label);
-        assert_eq!(is_covered(&results, &then), !is_corrected, "{label} had {then:?} and has {now:?}");
+        assert_eq!(is_covered(&results, recorded), !is_corrected, "{label} had {then:?} and has {now:?}");
         // What the release's own `check --json` printed.
         let checked = json(&Path::new(directory).join("check.json"));
         assert_eq!(missing_fields(&checked, &results), [""; 0], "{label}");
     });
+}
+
+/// The exit code of `growler check` with `arguments` on a stored run of an index that lags its table, after `option` was set to
+/// `stale-read` in its `test.json`, and `allowed` in its results.
+fn check_lagging_index(release: &str, option: &str, allowed: &[&str], arguments: &[&str]) -> i32 {
+    const RUN: &str = "./index+local-index-apart";
+    let runs = tempfile::tempdir().unwrap();
+    unpack_into(runs.path(), release, "runs", RUN);
+    let edit = |file: &str, change: &dyn Fn(&mut Value)| {
+        let path = runs.path().join(RUN).join(file);
+        let mut stored = json(&path);
+        change(&mut stored);
+        std::fs::write(path, stored.to_string()).unwrap();
+    };
+    edit("test.json", &|test| test["options"][option] = json!(["stale-read"]));
+    edit("results.json", &|results| results["allowed"] = json!(allowed));
+
+    code(growler(&["check", RUN]).args(arguments).current_dir(&runs).output().unwrap().status)
+}
+
+#[test]
+fn a_former_name_matches_only_what_the_stored_run_accepted() {
+    let specific = ["missing-index-entry", "orphaned-index-entry", "stale-index-entry"];
+    for option in ["allow", "expect"] {
+        assert_eq!(check_lagging_index("b6563cb", option, &[], &[]), 0, "it found them as stale reads");
+        assert_eq!(check_lagging_index("c2280ab", option, &specific, &[]), 0, "it accepted them");
+        assert_eq!(check_lagging_index("c2280ab", option, &[], &[]), 1, "it counted them as violations");
+    }
+    assert_eq!(check_lagging_index("c2280ab", "allow", &specific, &["--allow", "stale-read"]), 1);
 }
 
 /// Facts that cannot be read become `unstated` without an error, so only a comparison shows their loss.

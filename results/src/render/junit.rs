@@ -23,6 +23,7 @@ use crate::text::escape::xml_text;
 use crate::text::visible::visible;
 use crate::verdict::figures::{CHECK, Evaluation, Status};
 use crate::verdict::{Expectations, Results, Verdict};
+use crate::files::former_names::recorded_expectations;
 
 /// The most findings that one case shows in full.
 const DETAILED_MAX: usize = 10;
@@ -66,7 +67,7 @@ fn render_from(results: &Results, test: &TestFile, summary: &Summary) -> Result<
         suite.add_property(Property::new(name, visible(&value).as_ref()));
     }
 
-    let expectations = test.expectations();
+    let expectations = recorded_expectations(test, results);
     let checks = check_cases(results, summary, subject, &expectations);
     let objectives: Vec<_> =
         results.objectives.iter().map(|one| objective_case(one, subject, &expectations)).collect();

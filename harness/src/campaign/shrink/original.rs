@@ -15,6 +15,7 @@ use growler_nemesis::PlannedFault;
 use growler_nemesis::scenario::step::Scenario;
 use growler_nemesis::scenario::stored_plan::StoredPlan;
 use growler_results::files::directory::ResultDirectory;
+use growler_results::files::former_names::recorded_expectations;
 use growler_results::files::phase_kind::PhaseKind;
 use growler_results::files::recording::{Reading, Recording};
 use growler_results::run::read_json;
@@ -376,7 +377,7 @@ fn faults(plan: &StoredPlan, main_start_ns: u64) -> Vec<PlannedFault> {
 
 /// The most frequent anomaly that was not allowed: it is the likeliest to show again.
 fn most_frequent(results: &Results, test: &TestFile) -> Option<String> {
-    let allowed = test.expectations().allow;
+    let allowed = recorded_expectations(test, results).allow;
     let mut counts: BTreeMap<&str, usize> = BTreeMap::new();
     for found in anomalies(results).filter(|found| !allowed.iter().any(|name| admits(name, &found.kind))) {
         *counts.entry(&found.kind).or_default() += 1;

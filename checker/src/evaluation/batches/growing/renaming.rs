@@ -147,8 +147,7 @@ fn lowest_grade(finding: &Finding) -> Grade {
     }
 }
 
-/// Whether `name` or one of its ancestors in the catalogue is in `families`. Names from earlier releases do not count.
+/// Whether `name` or one of its ancestors in the catalogue is in `families`.
 fn is_among(families: &[&str], name: &str) -> bool {
-    let mut lineage = std::iter::successors(Some(name), |name| anomaly::find(name)?.parent);
-    lineage.any(|name| families.contains(&name))
+    families.iter().any(|family| admits(family, name))
 }
