@@ -29,7 +29,7 @@ use std::sync::atomic::AtomicBool;
 
 use serde::{Deserialize, Serialize};
 
-pub(crate) use rng::Rng;
+pub(crate) use rng::{one_of_each_stratum, random_stream};
 pub(crate) use sampling::{Sampled, tallies};
 
 use crate::anomaly::{self, Anomaly};

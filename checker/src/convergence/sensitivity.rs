@@ -39,13 +39,14 @@ mod mutations;
 mod tests;
 
 use mutations::{Change, Subject};
+use rand::rngs::ChaCha8Rng;
 
 use crate::collections::index_sort::IndexSort;
 use crate::collections::parallel::in_parallel;
 use crate::history::{Event, History, Rules};
 use crate::sensitivity::{
-    self as sampling, AMID_WRITES, EXCUSED, NO_LATER_READ, Reason, Rng, Sensitivity, SensitivityPlan,
-    UNDECIDED, tallies,
+    self as sampling, AMID_WRITES, EXCUSED, NO_LATER_READ, Reason, Sensitivity, SensitivityPlan, UNDECIDED,
+    one_of_each_stratum, random_stream, tallies,
 };
 use crate::verdict::interim::Interim;
 use crate::verdict::{Budget, Check, Validity, validity_of};
@@ -119,7 +120,7 @@ pub(super) fn measure(
     let picked = |(number, (kind, amid)): (usize, (FaultKind, bool))| {
         let changes = keys.iter().flat_map(|&key| subject.changes(key, kind, amid)).collect();
         let (sites, mut picked) =
-            pick(&subject, scope, changes, plan, &mut Rng::new(plan.seed, number as u64));
+            pick(&subject, scope, changes, plan, &mut random_stream(plan.seed, number as u64));
         picked.index_sort_by_key(|change| subject.position(change));
         let name = format!("{}{}", kind.name(), if amid { AMID_WRITES } else { "" });
         sampling::Sampled { name, site_count: sites, picked }
@@ -140,7 +141,7 @@ fn pick(
     scope: Scope,
     changes: Vec<Change>,
     plan: &SensitivityPlan<'_>,
-    rng: &mut Rng,
+    rng: &mut ChaCha8Rng,
 ) -> (u64, Vec<Change>) {
     let sites = changes.len() as u64;
     let operations = |change: &Change| match scope {
@@ -150,7 +151,7 @@ fn pick(
     let cost: u64 = changes.iter().map(operations).sum();
     let affordable = u128::from(plan.operations) * u128::from(sites) / u128::from(cost.max(1));
     let count = plan.injections.min(u64::try_from(affordable).unwrap_or(u64::MAX).max(1));
-    let mut wanted = rng.one_of_each_stratum(sites, count).peekable();
+    let mut wanted = one_of_each_stratum(rng, sites, count).peekable();
     let is_wanted = |(number, change)| wanted.next_if_eq(&number).map(|_| change);
     (sites, (0..).zip(changes).filter_map(is_wanted).collect())
 }

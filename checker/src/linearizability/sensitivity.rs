@@ -40,7 +40,9 @@ use super::{Limits, entries_of, in_parallel, share};
 use crate::collections::ids::Id;
 use crate::collections::index_sort::IndexSort;
 use crate::history::History;
-use crate::sensitivity::{self as sampling, Reason, Rng, Sensitivity, SensitivityPlan, tallies};
+use crate::sensitivity::{
+    self as sampling, Reason, Sensitivity, SensitivityPlan, one_of_each_stratum, random_stream, tallies,
+};
 use crate::verdict::Budget;
 use crate::verdict::features::EXPIRY;
 
@@ -113,9 +115,9 @@ fn affordable(subjects: &[Subject<'_, '_>], plan: &SensitivityPlan<'_>) -> Vec<S
 fn picks(subjects: &[Subject<'_, '_>], count: u64, seed: u64) -> Vec<SelectedFault> {
     let mut picks = Vec::new();
     for kind in FaultKind::all() {
-        let mut rng = Rng::new(seed, kind.number() as u64);
+        let mut rng = random_stream(seed, kind.number() as u64);
         let total: u64 = subjects.iter().map(|subject| subject.sites[kind.number()].len() as u64).sum();
-        let mut numbers = rng.one_of_each_stratum(total, count).peekable();
+        let mut numbers = one_of_each_stratum(&mut rng, total, count).peekable();
         let mut passed = 0;
         for (at, subject) in subjects.iter().enumerate() {
             let positions = &subject.sites[kind.number()];
@@ -164,7 +166,7 @@ impl<'o, 'h> Subject<'o, 'h> {
     }
 
     fn outcome(&self, pick: SelectedFault, images: &Images<'_>, seed: u64) -> Outcome {
-        let mut rng = Rng::new(seed, (pick.number << 8) | (pick.kind.number() as u64 + 1));
+        let mut rng = random_stream(seed, (pick.number << 8) | (pick.kind.number() as u64 + 1));
         let mutation = mutations::inject(
             self.object,
             &self.linearization,

@@ -12,8 +12,10 @@ use std::collections::BTreeMap;
 use std::sync::OnceLock;
 use std::sync::atomic::Ordering;
 
+use rand::seq::SliceRandom;
+
 use super::ending::sites_at_end;
-use super::{AT_END, LEAST, Reason, Rng, SensitivityPlan, Tally};
+use super::{AT_END, LEAST, Reason, SensitivityPlan, Tally, one_of_each_stratum, random_stream};
 use crate::collections::collect_tree::CollectTree;
 use crate::collections::parallel::in_parallel;
 
@@ -34,8 +36,8 @@ impl<'p, T> Sampled<&'p T> {
 
     /// Like [`Sampled::of`], but draws from the random stream numbered `stream`, so that samples with one seed are independent.
     pub(crate) fn of_stream(stream: u64, name: &str, sites: &'p [T], plan: &SensitivityPlan<'_>) -> Self {
-        let (mut rng, count) = (Rng::new(plan.seed, stream), sites.len() as u64);
-        let picks = rng.one_of_each_stratum(count, plan.injections);
+        let (mut rng, count) = (random_stream(plan.seed, stream), sites.len() as u64);
+        let picks = one_of_each_stratum(&mut rng, count, plan.injections);
         let picked = picks.filter_map(|at| sites.get(usize::try_from(at).ok()?)).collect();
         Self { name: name.to_owned(), site_count: count, picked }
     }
@@ -75,7 +77,7 @@ pub(crate) fn tallies<T: Send + Sync>(
 /// index, `site_count` its number of sites, and `sampled` how many of them were sampled.
 fn series_of(kind: usize, name: &str, site_count: u64, sampled: usize, seed: u64) -> Vec<Series> {
     let mut sites: Vec<usize> = (0..sampled).collect();
-    Rng::new(seed, SHUFFLES + kind as u64).shuffle(&mut sites);
+    sites.shuffle(&mut random_stream(seed, SHUFFLES + kind as u64));
 
     let end = sites_at_end(name, sampled).map(|count| Series {
         name: format!("{name}{AT_END}"),

@@ -53,21 +53,22 @@ impl TransferIndex {
 mod tests {
     use super::*;
     use crate::history::{Event, EventType, Process, pair};
-    use crate::sensitivity::Rng;
+    use crate::sensitivity::random_stream;
+    use rand::RngExt;
     use serde_json::json;
 
     /// Processes that transfer and read, in any order.
     fn history(seed: u64) -> Vec<Event> {
-        let mut rng = Rng::new(seed, 1);
+        let mut rng = random_stream(seed, 1);
         let mut open: Vec<Option<Event>> = vec![None; 6];
         let mut events: Vec<Event> = Vec::new();
         for step in 0..60_u64 {
-            let who = rng.index(6);
+            let who: usize = rng.random_range(0..6);
             let event = match open[who].take() {
                 None => {
-                    let (f, value) = match rng.below(3) {
+                    let (f, value) = match rng.random_range(0..3) {
                         0 => ("read", json!(null)),
-                        _ => ("transfer", json!({"from": "a", "to": "b", "amount": 1 + rng.below(3)})),
+                        _ => ("transfer", json!({"from": "a", "to": "b", "amount": rng.random_range(1..=3)})),
                     };
                     let process = Process::Client(who as u64 + 6 * step);
                     let event = Event::new(process, EventType::Invoke, f, value);
@@ -75,7 +76,7 @@ mod tests {
                     event
                 }
                 Some(invoked) => {
-                    let kind = if rng.below(8) == 0 { EventType::Info } else { EventType::Ok };
+                    let kind = if rng.random_range(0..8) == 0 { EventType::Info } else { EventType::Ok };
                     Event { kind, ..invoked }
                 }
             };

@@ -31,12 +31,16 @@
 #[cfg(test)]
 mod tests;
 
+use rand::RngExt;
+use rand::rngs::ChaCha8Rng;
+use rand::seq::SliceRandom;
 use serde_json::{Map, Value};
 
 use super::{Bank, Ledger, Transfer, is_snapshot, reads};
 use crate::history::{Event, History, Operation, Outcome};
 use crate::sensitivity::{
-    CONCURRENT, INDISTINGUISHABLE, NO_LATER_READ, Reason, Rng, Sampled, Sensitivity, SensitivityPlan, tallies,
+    CONCURRENT, INDISTINGUISHABLE, NO_LATER_READ, Reason, Sampled, Sensitivity, SensitivityPlan,
+    one_of_each_stratum, random_stream, tallies,
 };
 use crate::verdict::interim::Interim;
 use crate::verdict::{Budget, Check, Validity, validity_of};
@@ -126,8 +130,8 @@ impl<'b, 'h> Subject<'b, 'h> {
     fn picked(&self, kind: FaultKind, plan: &SensitivityPlan<'_>) -> Sampled<Fault> {
         let sites = self.site_count(kind) as u64;
         let affordable = (plan.operations / FaultKind::ALL.len() as u64).max(1);
-        let mut rng = Rng::new(plan.seed, kind as u64);
-        let wanted = rng.one_of_each_stratum(sites, plan.injections.min(affordable));
+        let mut rng = random_stream(plan.seed, kind as u64);
+        let wanted = one_of_each_stratum(&mut rng, sites, plan.injections.min(affordable));
         let fault = |site: u64| Some(Fault { kind, site: usize::try_from(site).ok()? });
         let picked = wanted.filter_map(fault).collect();
         Sampled { name: kind.name().to_owned(), site_count: sites, picked }
@@ -175,12 +179,12 @@ impl<'b, 'h> Subject<'b, 'h> {
     /// Chooses which account a fault changes and by how much, at random but reproducibly from `seed`. Fails with the reason
     /// `INDISTINGUISHABLE` if the read cannot be torn.
     fn mutation(&self, fault: Fault, seed: u64) -> Result<Mutation<'_, 'h>, &'static Reason> {
-        let mut rng = Rng::new(seed, ((fault.site as u64) << 8) | (fault.kind as u64 + 1));
+        let mut rng = random_stream(seed, ((fault.site as u64) << 8) | (fault.kind as u64 + 1));
         match fault.kind {
             FaultKind::TornRead => self.torn(&self.crossed[fault.site], &mut rng),
             FaultKind::HalfTransfer => {
                 let transfer = &self.acknowledged[fault.site];
-                let (account, by) = match rng.below(2) {
+                let (account, by) = match rng.random_range(0..2) {
                     0 => (&transfer.to, -transfer.amount),
                     _ => (&transfer.from, transfer.amount),
                 };
@@ -189,7 +193,7 @@ impl<'b, 'h> Subject<'b, 'h> {
         }
     }
 
-    fn torn(&self, read: &Operation<'h>, rng: &mut Rng) -> Result<Mutation<'_, 'h>, &'static Reason> {
+    fn torn(&self, read: &Operation<'h>, rng: &mut ChaCha8Rng) -> Result<Mutation<'_, 'h>, &'static Reason> {
         let transfer = self.open_during(read).ok_or(&INDISTINGUISHABLE)?;
         let (from, to) = (transfer.from.as_str(), transfer.to.as_str());
         let mut ways = [
@@ -198,7 +202,7 @@ impl<'b, 'h> Subject<'b, 'h> {
             (from, transfer.amount),
             (to, -transfer.amount),
         ];
-        rng.shuffle(&mut ways);
+        ways.shuffle(rng);
         let balances = balances_of(read).ok_or(&INDISTINGUISHABLE)?;
         let is_possible = |&&(account, by): &&(&str, i128)| balance(balances, account) + by >= 0;
         let &(account, by) = ways.iter().find(is_possible).ok_or(&INDISTINGUISHABLE)?;

@@ -10,12 +10,15 @@
 
 use std::collections::HashSet;
 
+use rand::RngExt;
+use rand::rngs::ChaCha8Rng;
+
 use super::super::general::JobId;
 use super::linearization::{Linearization, Position};
 use crate::collections::ids::Id;
 use crate::history::{Operation, Outcome, Overlaps};
 use crate::linearizability::register::object::{Action, Entry, Object};
-use crate::sensitivity::{AMID_WRITES, Rng};
+use crate::sensitivity::AMID_WRITES;
 use crate::specification::register::{ABSENT, Symbol};
 
 /// A mistake that the simulated store makes once. [`super`] describes each.
@@ -177,7 +180,7 @@ pub(super) fn inject(
     images: &Images<'_>,
     fault: Fault,
     position: usize,
-    rng: &mut Rng,
+    rng: &mut ChaCha8Rng,
 ) -> Mutation {
     let at = linearization.order[position];
     let entry = &object.entries[at.index()];
@@ -186,7 +189,7 @@ pub(super) fn inject(
     match fault {
         Fault::StaleRead => {
             // A replica is usually one version behind, and sometimes up to four.
-            let behind = if rng.below(4) > 0 { 1 } else { 2 + rng.index(3) };
+            let behind = if rng.random_range(0..4) > 0 { 1 } else { rng.random_range(2..=4) };
             let answer = stale(entry, linearization, behind).or_else(|| stale(entry, linearization, 1));
             mutation.changes.extend(answer.map(|answer| (at, answer)));
             mutation.until = Some(position);
@@ -208,7 +211,7 @@ pub(super) fn inject(
             };
             let next_write =
                 (position + 1..=linearization.order.len()).find(writes).unwrap_or(linearization.order.len());
-            let back = position + 1 + rng.index(next_write - position);
+            let back = position + 1 + rng.random_range(0..next_write - position);
             store.run(back, linearization.before[position], &mut mutation);
         }
     }

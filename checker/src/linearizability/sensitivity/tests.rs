@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use rand::RngExt;
 use serde_json::{Value, json};
 
 use super::mutations::{Fault, FaultKind, Images, Mutation, inject};
@@ -11,7 +12,7 @@ use crate::history::paired::with_write_only_periods;
 use crate::history::{Event, History, HistoryBuilder};
 use crate::linearizability::general::{Job, JobId, Limits};
 use crate::linearizability::{Linearizable, Problem};
-use crate::sensitivity::{AT_END, LEAST, Rng, Sensitivity, SensitivityPlan};
+use crate::sensitivity::{AT_END, LEAST, Sensitivity, SensitivityPlan, random_stream};
 use crate::specification::register::{ABSENT, Need, RegisterOp, Symbol};
 use crate::verdict::features::EXPIRY;
 use crate::verdict::validity_of;
@@ -234,7 +235,7 @@ type Open = (String, Value, Option<(bool, Value)>);
 
 /// A history of one key from a correct store, which returns old images if `tells`.
 fn random(seed: u64, operations: usize, tells: bool) -> Vec<Event> {
-    let mut rng = Rng::new(seed, 7);
+    let mut rng = random_stream(seed, 7);
     let mut history = history();
     let mut state = Value::Null;
     // Each open operation with its answer, once it has had its effect.
@@ -242,17 +243,20 @@ fn random(seed: u64, operations: usize, tells: bool) -> Vec<Event> {
     let mut next_value = 0;
     let mut processes: Vec<u64> = (0..4).collect();
     for _ in 0..operations * 3 {
-        let slot = rng.index(4);
+        let slot: usize = rng.random_range(0..4);
         let process = processes[slot];
         let Some((f, argument, answer)) = open.get_mut(&process) else {
             next_value += 1;
-            let new = if rng.below(4) == 0 { Value::Null } else { json!(next_value) };
-            let (f, argument) = match rng.below(3) {
+            let new = if rng.random_range(0..4) == 0 { Value::Null } else { json!(next_value) };
+            let (f, argument) = match rng.random_range(0..3) {
                 0 => ("read", Value::Null),
                 1 => ("write", new),
                 _ => (
                     "cas",
-                    json!([if rng.below(3) > 0 { state.clone() } else { json!(next_value - 1) }, new]),
+                    json!([
+                        if rng.random_range(0..3) > 0 { state.clone() } else { json!(next_value - 1) },
+                        new
+                    ]),
                 ),
             };
             history = history.invoke(process, f, argument.clone());
@@ -269,7 +273,7 @@ fn random(seed: u64, operations: usize, tells: bool) -> Vec<Event> {
             }
             continue;
         };
-        let unanswered = rng.below(10) == 0;
+        let unanswered = rng.random_range(0..10) == 0;
         history = match (f.as_str(), *holds) {
             _ if unanswered => history.info(process),
             ("read", _) => history.ok(process, before.clone()),
@@ -296,7 +300,7 @@ fn in_copies(events: &[Event], mut look: impl FnMut(&Subject<'_, '_>, Fault, &Mu
         let subject = Subject::new(object, check.engine, LIMITS).unwrap();
         for kind in FaultKind::all() {
             for &position in &subject.sites[kind.number()] {
-                let mut rng = Rng::new(3, position.index() as u64);
+                let mut rng = random_stream(3, position.index() as u64);
                 look(
                     &subject,
                     kind.fault,

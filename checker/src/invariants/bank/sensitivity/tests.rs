@@ -115,12 +115,12 @@ fn a_history_that_does_not_pass_is_not_measured() {
 
 /// A bank that keeps its promises, with three accounts, six clients, and reads of both sorts.
 fn honest(seed: u64, steps: u64) -> Vec<Event> {
-    let mut rng = Rng::new(seed, 7);
+    let mut rng = random_stream(seed, 7);
     let mut held = [4_i64; 3];
     let mut open: Vec<Option<(Event, EventType)>> = vec![None; 6];
     let mut events = Vec::new();
     for step in 0..steps {
-        let who = rng.index(6);
+        let who: usize = rng.random_range(0..6);
         let event = match open[who].take() {
             None => {
                 let (asked, answer) = one_operation(&mut rng, &mut held);
@@ -137,17 +137,17 @@ fn honest(seed: u64, steps: u64) -> Vec<Event> {
 }
 
 /// What is asked for, and what is answered: it takes effect when it is invoked.
-fn one_operation(rng: &mut Rng, held: &mut [i64; 3]) -> (Event, (Event, EventType)) {
+fn one_operation(rng: &mut ChaCha8Rng, held: &mut [i64; 3]) -> (Event, (Event, EventType)) {
     let event = |f: &str, value: Value| Event::new(Process::Client(0), EventType::Invoke, f, value);
-    if rng.below(2) == 0 {
-        let via = ["txn", "query"][rng.index(2)];
+    if rng.random_range(0..2) == 0 {
+        let via = ["txn", "query"][rng.random_range(0..2_usize)];
         let via = |event: Event| Event { via: Some(via.into()), ..event };
         let shown = json!({"a": held[0], "b": held[1], "c": held[2]});
         return (via(event("read", Value::Null)), (via(event("read", shown)), EventType::Ok));
     }
-    let from = rng.index(3);
-    let to = (from + 1 + rng.index(2)) % 3;
-    let amount = 1 + rng.below(4) as i64;
+    let from: usize = rng.random_range(0..3);
+    let to = (from + 1 + rng.random_range(0..2)) % 3;
+    let amount: i64 = rng.random_range(1..=4);
     let names = ["a", "b", "c"];
     let asked = event("transfer", json!({"from": names[from], "to": names[to], "amount": amount}));
     let mut answer = asked.clone();
@@ -157,7 +157,7 @@ fn one_operation(rng: &mut Rng, held: &mut [i64; 3]) -> (Event, (Event, EventTyp
     }
     held[from] -= amount;
     held[to] += amount;
-    let kind = if rng.below(8) == 0 { EventType::Info } else { EventType::Ok };
+    let kind = if rng.random_range(0..8) == 0 { EventType::Info } else { EventType::Ok };
     (asked, (answer, kind))
 }
 
