@@ -33,7 +33,7 @@ impl Descriptor {
         members(FAMILIES).chain(members(dynamodb::FAMILIES))
     }
 
-    /// The descriptor of the anomaly with this name. `None` for a name from a user's own check, or from a later release.
+    /// The descriptor of the anomaly with this name. `None` for a name that is not in the catalogue, as a stored run may have.
     #[must_use]
     pub fn of(name: &str) -> Option<&'static Self> {
         Self::all().find(|anomaly| anomaly.name == name)

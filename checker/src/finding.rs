@@ -3,7 +3,7 @@
 //! A [`Finding`] has a name, a proof (the operations that show the violation) and [`Facts`]: the rule that was broken,
 //! the operations concerned, and the values that were expected and observed. Its *sentence*, the explanation for users,
 //! is derived from these after the finding is verified and diagnosed. No code parses that sentence. [`Anomaly`] is the
-//! view of a finding that earlier releases had.
+//! part that the verifiers take.
 //!
 //! To add a rule, or change a sentence, start at `checker/src/finding/facts/`.
 //!

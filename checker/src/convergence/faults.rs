@@ -119,8 +119,8 @@ impl Effects {
         })
     }
 
-    /// Infers the effects from an event's name, if the event does not record them. That is the case for the histories
-    /// of other tools and of earlier releases, and for users' own faults.
+    /// Infers the effects from an event's name, if the event does not record them. They may be absent in any stored
+    /// history, and are in those of other tools and for users' own faults.
     fn by_name(event: &Event) -> Self {
         let f = event.f.as_str();
         let name = Name::of(f);

@@ -83,7 +83,7 @@ impl<'a> Shape<'a> {
             Facts::Dynamodb(DynamodbFacts::Index(facts)) => Self::Index(facts),
             Facts::Dynamodb(DynamodbFacts::Stream(facts)) => Self::Stream(facts),
             Facts::Isolation(facts) => Self::Transactions(Some(facts)),
-            // A cycle stored by an earlier release may have no facts: a new check reports the cycle's cause instead.
+            // A stored cycle may have no facts: a new check reports the cycle's cause instead.
             Facts::Unstated if !anomaly.dependencies.is_empty() => Self::Transactions(None),
             Facts::Bank(_)
             | Facts::Eventual(_)

@@ -264,7 +264,7 @@ impl Draft {
             observed: self.observed,
             error: self.error,
             consistency: self.consistency,
-            // An explicit `via` wins. Earlier releases accepted lines with both, so they are not an error.
+            // An explicit `via` wins. Stored lines may have both, so that is not an error.
             via: self.via.or_else(|| self.is_final.then(|| names.name(super::FINAL))),
             node: self.node,
             partition: self.partition,

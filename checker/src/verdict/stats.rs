@@ -1,6 +1,6 @@
 //! Typed access to the stats of a check.
 //!
-//! Stats are JSON by name in the released `Report` and `CheckResult`, where a misspelt name would read as absent. So each stat
+//! Stats are JSON by name in a `Report`, where a misspelt name would read as absent. So each stat
 //! that other code depends on is a [`Stat`]. Stats that are only displayed need none.
 
 use std::collections::BTreeMap;

@@ -15,8 +15,8 @@ use crate::api::response::VALIDATION;
 /// The current revision of the model's rules. Raise it with each release that adds a rule, or words a result differently.
 pub const RULES_REVISION: u32 = 3;
 
-/// Whether the sweep gained the case `id` after the release whose rules had this `revision`. Always false for revision 1, whose
-/// baselines have been incomplete since 0.1.2.
+/// Whether the sweep gained the case `id` after this `revision` of the rules. Always false for revision 1, whose
+/// baselines count as incomplete.
 #[must_use]
 pub fn is_newer_case(id: &str, revision: u32) -> bool {
     const OF_REVISION_3: [&str; 2] = ["stream/probe/", "transaction/condition-first/"];

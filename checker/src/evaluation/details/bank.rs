@@ -34,7 +34,7 @@ pub(super) fn expected<'h>(
     let bank = Bank { case, details };
     let facts = match case.facts {
         Facts::Bank(facts) => facts,
-        // Earlier releases reported each account of a wrong read, with the account as the key.
+        // A stored finding without facts is about one account of a wrong read, which is its key.
         Facts::Unstated if case.check == "transfers" => {
             let bounds = bank.bounds(read, &case.anomaly.key.as_ref()?.to_string(), None)?;
             return Some(Expected::Balances { bounds: Some(bounds), accounts: None });
@@ -54,7 +54,7 @@ pub(super) fn expected<'h>(
             bank.total(read, *expected, case.cited(*transfer), None)
         }
         BankFacts::FinalTotal { last, expected, .. } => {
-            // The proofs of earlier releases lack the first wrong snapshot.
+            // A stored proof may lack the first wrong snapshot.
             let operations = case.setting.operations;
             let since = operations.iter().rposition(|op| total(op) == Some(*expected)).map_or(0, |at| at + 1);
             let first = operations[since..].iter().find(|op| total(op).is_some()).unwrap_or(read);

@@ -70,7 +70,7 @@ fn bounds<'h>(
             let possible = integer(possible)?;
             series.violated(seen, initial(case)).filter(|bounds| bounds.range.gap(possible) == 0)
         }
-        // Findings of a search, and those of earlier releases, state no bound. Look for one that the response violates.
+        // Findings of a search, and stored ones without facts, state no bound. Look for one that the response violates.
         Facts::Object(_) | Facts::Unstated => {
             let earlier = series.bases_before(&seen.op).filter(|_| is_ordered(case));
             series.violated(seen, earlier.chain(initial(case)))

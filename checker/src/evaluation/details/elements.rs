@@ -192,7 +192,7 @@ fn subject(case: FindingInHistory<'_, '_>, entries: &[Entry<'_>]) -> Option<usiz
         return first(&|entry| entry.value == element);
     }
 
-    // Findings of a search, and those of earlier releases, name no element. Infer it from the operations they cite.
+    // Findings of a search, and stored ones without facts, name no element. Infer it from the operations they cite.
     let writes = case.proof().into_iter().filter(|op| matches!(op.f(), "add" | "remove"));
     let excluded = case.anomaly.dropped.iter().flat_map(|dropped| &dropped.about);
     let cited: HashSet<&Value> = writes.map(|op| op.argument()).chain(excluded).collect();

@@ -1,5 +1,5 @@
-//! The check `api` for a history without *cases* (short, independent sequences of requests), as earlier releases and other
-//! clients write it: each client keeps its tables throughout.
+//! The check `api` for a history without *cases* (short, independent sequences of requests), in which each
+//! client keeps its tables throughout.
 //!
 //! A *mismatch* is a response that differs from that of the *reference model*, growler's own implementation of DynamoDB's API.
 //! A *feature* is a part of that API which a request uses.
