@@ -48,7 +48,7 @@ impl Details {
         *self == Self::default()
     }
 
-    /// Deserializes details, or returns empty ones if that fails. Another release may have stored another form; a
+    /// Deserializes details, or returns empty ones if that fails. A stored run may have another form; a
     /// report then derives them again.
     pub(super) fn or_empty<'de, D: serde::Deserializer<'de>>(deserializer: D) -> Result<Box<Self>, D::Error> {
         Ok(Box::new(Self::decode(Value::deserialize(deserializer)?)))

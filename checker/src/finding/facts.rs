@@ -93,7 +93,7 @@ impl Facts {
     }
 }
 
-/// Deserializes facts, or returns `Unstated` if that fails. Another release may have stored rules that this one does
+/// Deserializes facts, or returns `Unstated` if that fails. A stored run may have rules that this build does
 /// not know; a report then derives the facts again from the history.
 pub(super) fn or_unstated<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Facts, D::Error> {
     Ok(decode(Value::deserialize(deserializer)?))

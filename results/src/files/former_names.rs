@@ -4,8 +4,15 @@
 //! The options do not match by former names. So that checking a run again keeps its verdict, the specific name is added where the
 //! run's results show that it accepted the defect.
 
-use growler_checker::anomaly::dynamodb::{DUPLICATE_STREAM_RECORD, LOST_STREAM_RECORD, MISSING_INDEX_ENTRY, ORPHANED_INDEX_ENTRY, PHANTOM_INDEX_ENTRY, PHANTOM_STREAM_RECORD, REORDERED_STREAM_RECORD, REPEATED_ITEM, STALE_INDEX_ENTRY, TOKEN_MISMATCH_ACCEPTED, WRONG_ATTRIBUTES, WRONG_KEY, WRONG_STREAM_RECORD, WRONG_TTL};
-use growler_checker::anomaly::{ABORTED_READ, DUPLICATE_ELEMENT, FUTURE_READ, G0, LOST_UPDATE, LOST_WRITE, PHANTOM_VALUE, RESURRECTED, STALE_READ, admits};
+use growler_checker::anomaly::dynamodb::{
+    DUPLICATE_STREAM_RECORD, LOST_STREAM_RECORD, MISSING_INDEX_ENTRY, ORPHANED_INDEX_ENTRY,
+    PHANTOM_INDEX_ENTRY, PHANTOM_STREAM_RECORD, REORDERED_STREAM_RECORD, REPEATED_ITEM, STALE_INDEX_ENTRY,
+    TOKEN_MISMATCH_ACCEPTED, WRONG_ATTRIBUTES, WRONG_KEY, WRONG_STREAM_RECORD, WRONG_TTL,
+};
+use growler_checker::anomaly::{
+    ABORTED_READ, DUPLICATE_ELEMENT, FUTURE_READ, G_SINGLE, G0, INCOMPATIBLE_ORDER, LOST_UPDATE, LOST_WRITE,
+    PHANTOM_VALUE, RESURRECTED, STALE_READ, admits,
+};
 
 use super::contents::RecordedRun;
 use super::test_file::TestFile;
@@ -21,12 +28,12 @@ const FORMER_NAMES: [(&str, &[&str]); 14] = [
     (WRONG_KEY, &[PHANTOM_VALUE]),
     (WRONG_ATTRIBUTES, &[PHANTOM_VALUE]),
     (REPEATED_ITEM, &[DUPLICATE_ELEMENT]),
-    (LOST_STREAM_RECORD, &[PHANTOM_VALUE, G0[2]),
+    (LOST_STREAM_RECORD, &[PHANTOM_VALUE, G0[2], G_SINGLE[2], INCOMPATIBLE_ORDER]),
     (DUPLICATE_STREAM_RECORD, &[PHANTOM_VALUE, DUPLICATE_ELEMENT]),
-    (REORDERED_STREAM_RECORD, &[PHANTOM_VALUE, G0[2]),
+    (REORDERED_STREAM_RECORD, &[PHANTOM_VALUE, G0[2], G_SINGLE[2], INCOMPATIBLE_ORDER]),
     (PHANTOM_STREAM_RECORD, &[PHANTOM_VALUE, ABORTED_READ, FUTURE_READ]),
     (WRONG_STREAM_RECORD, &[PHANTOM_VALUE]),
-    (TOKEN_MISMATCH_ACCEPTED, &[DUPLICATE_ELEMENT, G0[2]),
+    (TOKEN_MISMATCH_ACCEPTED, &[DUPLICATE_ELEMENT, G0[2], G_SINGLE[2]]),
 ];
 
 /// The `--allow` and `--expect` of the run that stored `test` and `results`, in today's names.
@@ -37,7 +44,8 @@ pub fn recorded_expectations(test: &TestFile, results: &Results) -> Expectations
 }
 
 fn with_specific_names(mut names: Vec<String>, results: &Results) -> Vec<String> {
-    let found = || results.checks.values().flat_map(|check| &check.anomalies).map(|anomaly| anomaly.kind.as_str());
+    let found =
+        || results.checks.values().flat_map(|check| &check.anomalies).map(|anomaly| anomaly.kind.as_str());
     let accepted = |specific: &str, name: &str| {
         if found().any(|kind| kind == specific) {
             results.allowed.iter().any(|allowed| allowed == specific)
@@ -46,7 +54,8 @@ fn with_specific_names(mut names: Vec<String>, results: &Results) -> Vec<String>
         }
     };
     for (specific, formers) in FORMER_NAMES {
-        let stands_for = |name: &String| formers.iter().any(|former| admits(name, former)) && accepted(specific, name);
+        let stands_for =
+            |name: &String| formers.iter().any(|former| admits(name, former)) && accepted(specific, name);
         if names.iter().any(stands_for) {
             names.push(specific.to_owned());
         }

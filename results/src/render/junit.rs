@@ -14,6 +14,7 @@ use quick_junit::{NonSuccessKind, Property, Report, TestCase, TestCaseStatus, Te
 
 use crate::baseline::{Digest, rerun_note};
 use crate::files::contents::{Contents, ReportError, results_of};
+use crate::files::former_names::recorded_expectations;
 use crate::files::run::RunFolder;
 use crate::files::test_file::TestFile;
 use crate::summary::data::Summary;
@@ -23,7 +24,6 @@ use crate::text::escape::xml_text;
 use crate::text::visible::visible;
 use crate::verdict::figures::{CHECK, Evaluation, Status};
 use crate::verdict::{Expectations, Results, Verdict};
-use crate::files::former_names::recorded_expectations;
 
 /// The most findings that one case shows in full.
 const DETAILED_MAX: usize = 10;

@@ -1,7 +1,6 @@
 //! Anomalies of streams.
 
 use crate::anomaly::descriptor::anomalies;
-use crate::anomaly::{G_SINGLE, INCOMPATIBLE_ORDER};
 
 const ONE_RECORD_PER_CHANGE: &str =
     "A stream has exactly one record for each change of an item, in the order of that item's changes.";
@@ -14,7 +13,7 @@ anomalies! {
     LOST_STREAM_RECORD = "lost-stream-record",
         about: "a stream never delivered a change that was applied",
         parent: Some(STREAM_VIOLATED), severity: Lost, cause: Inferred(Streams), outdated: false,
-        G_SINGLE[2], INCOMPATIBLE_ORDER], script: Replay,
+        script: Replay,
         expected: Some(ONE_RECORD_PER_CHANGE);
     DUPLICATE_STREAM_RECORD = "duplicate-stream-record",
         about: "a stream delivered the same change twice",
@@ -23,7 +22,7 @@ anomalies! {
     REORDERED_STREAM_RECORD = "reordered-stream-record",
         about: "a stream delivered the changes of an item out of order",
         parent: Some(STREAM_VIOLATED), severity: Inconsistent, cause: Certain(Streams), outdated: false,
-        G_SINGLE[2], INCOMPATIBLE_ORDER], script: Replay,
+        script: Replay,
         expected: Some(ONE_RECORD_PER_CHANGE);
     PHANTOM_STREAM_RECORD = "phantom-stream-record",
         about: "a stream delivered a change that no write made",

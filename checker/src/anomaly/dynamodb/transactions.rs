@@ -1,7 +1,7 @@
 //! Anomalies of TransactWriteItems.
 
 use crate::anomaly::descriptor::anomalies;
-use crate::anomaly::{DUPLICATE_ELEMENT, G_SINGLE, NONSERIALIZABLE, expected};
+use crate::anomaly::{DUPLICATE_ELEMENT, NONSERIALIZABLE, expected};
 
 anomalies! {
     TOKEN_APPLIED_TWICE = "token-applied-twice",
@@ -13,7 +13,7 @@ anomalies! {
     TOKEN_MISMATCH_ACCEPTED = "token-mismatch-accepted",
         about: "a used ClientRequestToken was accepted for a different transaction",
         parent: None, severity: Inconsistent, cause: Certain(Tokens), outdated: false,
-        G_SINGLE[2]], script: ReuseToken,
+        script: ReuseToken,
         expected: Some("Reusing a ClientRequestToken with other parameters within ten minutes fails with \
             IdempotentParameterMismatchException.");
     PARTIAL_TRANSACTION = "partial-transaction",

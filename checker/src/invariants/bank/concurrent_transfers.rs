@@ -51,11 +51,12 @@ impl TransferIndex {
 
 #[cfg(test)]
 mod tests {
+    use rand::RngExt;
+    use serde_json::json;
+
     use super::*;
     use crate::history::{Event, EventType, Process, pair};
     use crate::sensitivity::random_stream;
-    use rand::RngExt;
-    use serde_json::json;
 
     /// Processes that transfer and read, in any order.
     fn history(seed: u64) -> Vec<Event> {

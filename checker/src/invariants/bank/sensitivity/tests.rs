@@ -146,7 +146,7 @@ fn one_operation(rng: &mut ChaCha8Rng, held: &mut [i64; 3]) -> (Event, (Event, E
         return (via(event("read", Value::Null)), (via(event("read", shown)), EventType::Ok));
     }
     let from: usize = rng.random_range(0..3);
-    let to = (from + 1 + rng.random_range(0..2)) % 3;
+    let to = (from + rng.random_range(1..=2)) % 3;
     let amount: i64 = rng.random_range(1..=4);
     let names = ["a", "b", "c"];
     let asked = event("transfer", json!({"from": names[from], "to": names[to], "amount": amount}));
