@@ -106,8 +106,7 @@ impl Begun {
     }
 
     /// Whether any operations were prepended to the history. They belong to the extra client `Begun::process`.
-    #[must_use]
-    pub fn has_process(&self) -> bool {
+    pub(crate) fn has_process(&self) -> bool {
         self.shift > 0
     }
 

@@ -189,49 +189,49 @@ pub struct Reason {
 }
 
 /// A fault went undetected because the item was never observed again.
-pub static NO_LATER_READ: Reason = Reason {
+pub(crate) static NO_LATER_READ: Reason = Reason {
     name: "no-later-read",
     about: "the item was never observed again",
     advice: "read more, or use fewer keys, so that items are observed again",
 };
 
 /// A fault went undetected because the next write overwrote the item without observing it.
-pub static NEXT_WRITE_IS_BLIND: Reason = Reason {
+pub(crate) static NEXT_WRITE_IS_BLIND: Reason = Reason {
     name: "next-write-is-blind",
     about: "the next write was unconditional and returned no old image",
     advice: "use conditional writes or writes that return old images, or read more between writes",
 };
 
 /// A fault went undetected because indeterminate operations explain the mutated history.
-pub static INDETERMINATE: Reason = Reason {
+pub(crate) static INDETERMINATE: Reason = Reason {
     name: "indeterminate",
     about: "an indeterminate operation explains it, or would have been the one to observe it",
     advice: "reduce indeterminate operations: shorter or fewer faults, or a longer --timeout",
 };
 
 /// A fault went undetected because overlapping operations could have taken effect in another order.
-pub static CONCURRENT: Reason = Reason {
+pub(crate) static CONCURRENT: Reason = Reason {
     name: "concurrent",
     about: "concurrent operations could have been applied in another order",
     advice: "reduce contention: more keys, or a lower --concurrency",
 };
 
 /// A fault went undetected because the responses fit both the correct and the mutated state.
-pub static INDISTINGUISHABLE: Reason = Reason {
+pub(crate) static INDISTINGUISHABLE: Reason = Reason {
     name: "indistinguishable",
     about: "the responses fit both the correct and the mutated state",
     advice: "use a server that returns old images, or read more",
 };
 
 /// A fault went undetected because the check could not decide the mutated history within its budget.
-pub static UNDECIDED: Reason = Reason {
+pub(crate) static UNDECIDED: Reason = Reason {
     name: "undecided",
     about: "the check could not decide the mutated history",
     advice: "use fewer operations per key (--ops-per-key), or a server that returns old images",
 };
 
 /// A fault went undetected because eventual consistency permits the mutated response.
-pub static EXCUSED: Reason = Reason {
+pub(crate) static EXCUSED: Reason = Reason {
     name: "excused",
     about: "the missing write was unacknowledged, superseded, or unknown to every reader",
     advice: "use fewer keys, or let each client revisit its keys more often",

@@ -108,8 +108,7 @@ fn omission(read: &Operation<'_>, key: Value) -> DiagnosisFacts {
 }
 
 /// Whether `name` is one of the DynamoDB-specific anomaly names that a diagnosis can give a finding.
-#[must_use]
-pub fn may_rename_to(name: &str) -> bool {
+pub(crate) fn may_rename_to(name: &str) -> bool {
     [
         names::WRONG_RETURN_VALUES,
         names::TORN_ITEM,

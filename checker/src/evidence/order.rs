@@ -88,7 +88,11 @@ pub fn replay(jobs: &[Job<RegisterOp>], order: &[JobId]) -> Result<(), OrderFaul
 /// # Errors
 ///
 /// The first thing that is wrong.
-pub fn replay_with<M: Model>(model: &M, jobs: &[Job<M::Op>], order: &[JobId]) -> Result<(), OrderFault> {
+pub(crate) fn replay_with<M: Model>(
+    model: &M,
+    jobs: &[Job<M::Op>],
+    order: &[JobId],
+) -> Result<(), OrderFault> {
     in_time(jobs, order)?;
     let mut states = HashSet::from([model.initial()]);
     for &id in order {

@@ -244,8 +244,7 @@ impl Event {
 
     /// The same event in less memory: a request or response of the model `api` is kept as JSON text, not as a parsed
     /// value.
-    #[must_use]
-    pub fn compacted(self) -> Self {
+    pub(crate) fn compacted(self) -> Self {
         let text = is_request(&self.f).then(|| serde_json::value::to_raw_value(&self.value).ok()).flatten();
         Self {
             value: text.filter(|text| text.get().starts_with('{')).map_or(self.value, LazyValue::text),

@@ -206,7 +206,7 @@ pub fn search<M: Model, G: Guide<M>>(
 }
 
 /// Like `search`, for a run that begins in any of the `initial` states.
-pub fn search_from<M: Model, G: Guide<M>>(
+pub(crate) fn search_from<M: Model, G: Guide<M>>(
     model: &M,
     initial: &[M::State],
     guide: &G,

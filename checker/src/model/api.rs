@@ -24,7 +24,7 @@ use crate::history::{Event, EventType, Operation};
 use crate::linearizability::modelled::VocabularyError;
 
 /// The functions with which both workloads read the final state.
-pub const FINAL_READS: [&str; 2] = ["Scan", "GetItem"];
+pub(crate) const FINAL_READS: [&str; 2] = ["Scan", "GetItem"];
 
 /// The promise under which warnings are violations.
 const EXACT: &str = "dynamodb-exact";

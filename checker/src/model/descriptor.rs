@@ -250,8 +250,7 @@ pub(crate) fn initial_value<'v>(register: &Value, initial: &'v Value) -> Option<
 
 /// Advice for the user if the model of this name rejects `--max-staleness`: why, or what to use instead. `None` if it accepts
 /// the option.
-#[must_use]
-pub fn instead_of_staleness(model: &str) -> Option<&'static str> {
+pub(crate) fn instead_of_staleness(model: &str) -> Option<&'static str> {
     match super::descriptor_of(model).staleness {
         Staleness::Undefined(advice) => Some(advice),
         Staleness::Checked | Staleness::Unchecked => None,

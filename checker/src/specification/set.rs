@@ -39,14 +39,12 @@ impl Elements {
     }
 
     /// Its heap size in bytes.
-    #[must_use]
-    pub fn bytes_owned(&self) -> usize {
+    pub(crate) fn bytes_owned(&self) -> usize {
         self.0.capacity() * size_of::<u64>()
     }
 
     /// Whether `self` equals `set`, ignoring every element that is in one of `others`.
-    #[must_use]
-    pub fn is_but_for(&self, others: &[&Self], set: &Self) -> bool {
+    pub(crate) fn is_but_for(&self, others: &[&Self], set: &Self) -> bool {
         let word = |elements: &Self, at: usize| elements.0.get(at).copied().unwrap_or(0);
         let most = self.0.len().max(set.0.len());
         (0..most).all(|at| {

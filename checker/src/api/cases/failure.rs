@@ -196,8 +196,7 @@ impl Failure {
 
     /// The expected results, cut to the part in which the actual result differs. None if they depend on the order
     /// of a Scan or of equal index keys, which the server chooses.
-    #[must_use]
-    pub fn expected_result(&self) -> Option<String> {
+    pub(crate) fn expected_result(&self) -> Option<String> {
         if self.depends_on_placement() {
             return None;
         }

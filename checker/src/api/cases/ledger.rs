@@ -293,8 +293,7 @@ impl Ledger {
         self.cases.iter().map(|(id, record)| (id, record, record.standing(self.error_repeats())))
     }
 
-    #[must_use]
-    pub fn changed_items(&self) -> &[Failure] {
+    pub(crate) fn changed_items(&self) -> &[Failure] {
         &self.changed_items
     }
 
