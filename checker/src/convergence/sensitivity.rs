@@ -39,15 +39,17 @@ mod mutations;
 mod tests;
 
 use mutations::{Change, Subject};
+use rand::rngs::ChaCha8Rng;
 
 use crate::collections::index_sort::IndexSort;
 use crate::collections::parallel::in_parallel;
 use crate::history::{Event, History, Rules};
 use crate::sensitivity::{
-    self as sampling, AMID_WRITES, EXCUSED, NO_LATER_READ, Reason, Rng, Sensitivity, SensitivityPlan,
-    UNDECIDED, tallies,
+    self as sampling, AMID_WRITES, EXCUSED, NO_LATER_READ, Reason, Sensitivity, SensitivityPlan, UNDECIDED,
+    one_of_each_stratum, random_stream, tallies,
 };
-use crate::verdict::{Budget, Check, Validity};
+use crate::verdict::interim::Interim;
+use crate::verdict::{Budget, Check, Validity, validity_of};
 
 /// A kind of mutation, as listed in the module's table. It is not a fault of the nemesis.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -96,7 +98,7 @@ pub(super) fn measure(
     plan: &SensitivityPlan<'_>,
 ) -> Option<Sensitivity> {
     let subject = Subject::new(history, rules);
-    let answer = |events: &[Event]| check.check(events, &Budget::default()).valid;
+    let answer = |events: &[Event]| validity_of(check, events, &Budget::default());
     let keys: Vec<usize> = match scope {
         Scope::Key => {
             let answers = in_parallel(0..subject.keys(), |key| answer(&subject.of(key)));
@@ -108,7 +110,9 @@ pub(super) fn measure(
             };
             (0..subject.keys()).filter(passes).collect()
         }
-        Scope::History if check.judge(history, &Budget::default()).valid == Validity::Valid => {
+        Scope::History
+            if check.check(history, &Budget::default(), &Interim::default()).valid == Validity::Valid =>
+        {
             (0..subject.keys()).collect()
         }
         Scope::History => Vec::new(),
@@ -116,7 +120,7 @@ pub(super) fn measure(
     let picked = |(number, (kind, amid)): (usize, (FaultKind, bool))| {
         let changes = keys.iter().flat_map(|&key| subject.changes(key, kind, amid)).collect();
         let (sites, mut picked) =
-            pick(&subject, scope, changes, plan, &mut Rng::new(plan.seed, number as u64));
+            pick(&subject, scope, changes, plan, &mut random_stream(plan.seed, number as u64));
         picked.index_sort_by_key(|change| subject.position(change));
         let name = format!("{}{}", kind.name(), if amid { AMID_WRITES } else { "" });
         sampling::Sampled { name, site_count: sites, picked }
@@ -137,7 +141,7 @@ fn pick(
     scope: Scope,
     changes: Vec<Change>,
     plan: &SensitivityPlan<'_>,
-    rng: &mut Rng,
+    rng: &mut ChaCha8Rng,
 ) -> (u64, Vec<Change>) {
     let sites = changes.len() as u64;
     let operations = |change: &Change| match scope {
@@ -147,7 +151,7 @@ fn pick(
     let cost: u64 = changes.iter().map(operations).sum();
     let affordable = u128::from(plan.operations) * u128::from(sites) / u128::from(cost.max(1));
     let count = plan.injections.min(u64::try_from(affordable).unwrap_or(u64::MAX).max(1));
-    let mut wanted = rng.one_of_each_stratum(sites, count).peekable();
+    let mut wanted = one_of_each_stratum(rng, sites, count).peekable();
     let is_wanted = |(number, change)| wanted.next_if_eq(&number).map(|_| change);
     (sites, (0..).zip(changes).filter_map(is_wanted).collect())
 }
@@ -163,7 +167,7 @@ fn outcome(
     if change.is_unseen() {
         return Err(&NO_LATER_READ);
     }
-    let answer = |events: Vec<Event>| check.check(&events, &Budget::default()).valid;
+    let answer = |events: Vec<Event>| validity_of(check, &events, &Budget::default());
     let valid = match answer(subject.of_key_with(change)) {
         Validity::Valid | Validity::Unknown if scope == Scope::History => answer(subject.with(change)),
         valid => valid,

@@ -48,7 +48,7 @@ impl Details {
         *self == Self::default()
     }
 
-    /// Deserializes details, or returns empty ones if that fails. Another release may have stored another form; a
+    /// Deserializes details, or returns empty ones if that fails. A stored run may have another form; a
     /// report then derives them again.
     pub(super) fn or_empty<'de, D: serde::Deserializer<'de>>(deserializer: D) -> Result<Box<Self>, D::Error> {
         Ok(Box::new(Self::decode(Value::deserialize(deserializer)?)))
@@ -83,7 +83,7 @@ impl<'a> Shape<'a> {
             Facts::Dynamodb(DynamodbFacts::Index(facts)) => Self::Index(facts),
             Facts::Dynamodb(DynamodbFacts::Stream(facts)) => Self::Stream(facts),
             Facts::Isolation(facts) => Self::Transactions(Some(facts)),
-            // A cycle stored by an earlier release may have no facts: a new check reports the cycle's cause instead.
+            // A stored cycle may have no facts: a new check reports the cycle's cause instead.
             Facts::Unstated if !anomaly.dependencies.is_empty() => Self::Transactions(None),
             Facts::Bank(_)
             | Facts::Eventual(_)

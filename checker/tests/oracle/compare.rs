@@ -12,6 +12,7 @@ use growler_checker::verdict::{Budget, Check, Validity};
 
 use super::history::{Call, Op, events};
 use super::{aside, orders, weakened};
+use crate::support::{Anomalies, CheckEvents};
 
 /// What is compared beyond verdicts.
 #[derive(Debug, Clone, Copy)]
@@ -47,8 +48,6 @@ pub(crate) struct Tally {
     pub(crate) invalid: u64,
     /// Weakened histories that the engines were asked about by themselves.
     pub(crate) weakened: u64,
-    /// Alarms that the monitor raised.
-    pub(crate) alarms: u64,
     /// Certificates that were judged.
     pub(crate) judged: u64,
     /// Certificates by size, and by the size of a smallest one where that was looked for.
@@ -104,9 +103,6 @@ impl Tally {
             faults.extend(weakened::fault(ops, strong));
             faults.extend(weakened::fault_of_verifier(ops, events, strong));
         }
-        let (alarm, fault) = weakened::fault_of_alarm(ops, events);
-        self.alarms += u64::from(alarm);
-        faults.extend(fault);
         for (engine, check) in engines() {
             let fault = if valid {
                 fault_of_pass(check, ops, events)
@@ -128,12 +124,12 @@ impl Tally {
         events: &[Event],
         how: Thoroughness,
     ) -> Option<String> {
-        let result = check.check(events, &Budget::default());
+        let result = check.report(events, &Budget::default());
         if result.valid != Validity::Invalid {
             return Some(format!("it is not linearizable, and the answer is {:?}", result.valid));
         }
-        let [found, ..] = result.anomalies.as_slice() else { return Some("no anomaly".to_owned()) };
-        for found in &result.anomalies {
+        let [found, ..] = &result.anomalies()[..] else { return Some("no anomaly".to_owned()) };
+        for found in &result.anomalies() {
             if !anomaly::admits(anomaly::NONLINEARIZABLE, &found.kind) {
                 return Some(format!("{} is no case of nonlinearizable", found.kind));
             }
@@ -150,9 +146,9 @@ impl Tally {
             return None;
         }
         self.judged += 1;
-        let answers = certificate::verify_all(events, "cas-register", &result.anomalies);
+        let answers = certificate::verify_all(events, "cas-register", &result.anomalies());
         if let Some((at, Err(fault))) = answers.into_iter().enumerate().find(|(_, answer)| answer.is_err()) {
-            return Some(format!("finding {at} of {:?}: the verifier says: {fault}", result.anomalies));
+            return Some(format!("finding {at} of {:?}: the verifier says: {fault}", result.anomalies()));
         }
         aside::fault_of_findings(ops, &result)
     }
@@ -174,7 +170,6 @@ impl Tally {
         self.histories += other.histories;
         self.invalid += other.invalid;
         self.weakened += other.weakened;
-        self.alarms += other.alarms;
         self.judged += other.judged;
         self.disagreements += other.disagreements;
         for (sizes, count) in other.sizes {
@@ -224,8 +219,8 @@ fn weakenings(number: u64, ops: &[Op], how: Thoroughness) -> impl Iterator<Item 
 
 /// What is wrong with what an engine makes of a history that is linearizable.
 fn fault_of_pass(check: Linearizable, ops: &[Op], events: &[Event]) -> Option<String> {
-    let result = check.check(events, &Budget::default());
-    if result.valid != Validity::Valid || !result.anomalies.is_empty() {
+    let result = check.report(events, &Budget::default());
+    if result.valid != Validity::Valid || !result.findings.is_empty() {
         return Some(format!("it is linearizable, and the answer is {:?}", result.valid));
     }
     let Ok(history) = History::new(events) else { return Some("no operations".to_owned()) };
@@ -248,7 +243,7 @@ impl fmt::Display for Tally {
                 writeln!(f, "  {sort}: {all}, not linearizable {invalid}")?;
             }
         }
-        writeln!(f, "weakened histories {}, alarms {}", self.weakened, self.alarms)?;
+        writeln!(f, "weakened histories {}", self.weakened)?;
         writeln!(f, "anomalies {:?}", self.names)?;
         writeln!(f, "certificates by size {:?}, judged {}", self.by_size(), self.judged)?;
         let compared = || self.sizes.iter().filter_map(|(&(ours, least), count)| Some((ours, least?, count)));

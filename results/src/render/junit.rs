@@ -14,6 +14,7 @@ use quick_junit::{NonSuccessKind, Property, TestCase, TestCaseStatus, TestSuite}
 
 use crate::baseline::{Digest, rerun_note};
 use crate::files::contents::{Contents, ReportError, results_of};
+use crate::files::former_names::recorded_expectations;
 use crate::files::run::RunFolder;
 use crate::files::test_file::TestFile;
 use crate::summary::data::Summary;
@@ -66,7 +67,7 @@ fn render_from(results: &Results, test: &TestFile, summary: &Summary) -> Result<
         suite.add_property(Property::new(name, visible(&value).as_ref()));
     }
 
-    let expectations = test.expectations();
+    let expectations = recorded_expectations(test, results);
     let checks = check_cases(results, summary, subject, &expectations);
     let objectives: Vec<_> =
         results.objectives.iter().map(|one| objective_case(one, subject, &expectations)).collect();

@@ -37,7 +37,7 @@ impl Registers {
         let mut registers = Self {
             next: vec![NONE; writes],
             shown: Vec::with_capacity(parsed.reads.len()),
-            emptied: vec![parsed.past.emptied; keys],
+            emptied: vec![false; keys],
             unclear: vec![false; keys],
             forked: false,
         };
@@ -64,9 +64,7 @@ impl Registers {
             return NONE;
         }
         let Some(write) = parsed.writer(read.key, read.seen) else {
-            if parsed.past.until.is_none() {
-                odd.push(DirectAnomaly::Phantom { read: at, position: 0 });
-            }
+            odd.push(DirectAnomaly::Phantom { read: at, position: 0 });
             return NONE;
         };
         let found = &parsed.writes[write as usize];
@@ -133,26 +131,6 @@ impl Registers {
     /// Whether null can only be the initial state of a key.
     pub(crate) fn begins_empty(&self, key: u32) -> bool {
         !self.emptied[key as usize]
-    }
-
-    /// The transactions that wrote the last `count` known versions of each key that is true in `is_wanted`. It starts at the
-    /// last committed write that nothing replaced, and follows the versions that each writer read.
-    pub(crate) fn newest(&self, parsed: &ParsedHistory<'_>, is_wanted: &[bool], count: usize) -> Vec<u32> {
-        let mut last = vec![NONE; is_wanted.len()];
-        for (write, at) in parsed.writes.iter().zip(0..) {
-            let is_last = write.is_last && self.next[at as usize] == NONE && parsed.is_committed(write.by);
-            if is_last && is_wanted[write.key as usize] {
-                last[write.key as usize] = at;
-            }
-        }
-        let is_known = |&write: &u32| write != NONE;
-        let replaced = |write: &u32| {
-            let read = Some(parsed.writes[*write as usize].after).filter(is_known)?;
-            Some(self.shown[read as usize]).filter(is_known)
-        };
-        let versions = last.into_iter().filter(is_known);
-        let versions = versions.flat_map(|last| std::iter::successors(Some(last), replaced).take(count));
-        versions.map(|write| parsed.writes[write as usize].by).collect()
     }
 
     /// Adds the dependencies that hold in every version order.
