@@ -43,20 +43,19 @@ mod window;
 use std::sync::Arc;
 use std::time::Duration;
 
-use growler_clock::Heartbeat;
-use growler_nemesis::Plan;
-use growler_nemesis::scenario::scheduler::ScenarioReport;
-use growler_results::files::phase_kind::PhaseKind;
-use growler_results::history::Recorder;
-use growler_results::run::RunFolder;
-use growler_results::test_file::{Phase, TestFile};
-
 pub(crate) use driver::try_client;
 pub(crate) use dry_run::{
     Allowance, CAP_FLAGS, Need, hourly_outlook, on_aws, outlook, outlook_of_all, sampled_share, shortfall,
     size_warnings, watch_permissions,
 };
 pub(crate) use end::Finished;
+use growler_clock::Heartbeat;
+use growler_nemesis::scenario::scheduler::ScenarioReport;
+use growler_plan::Plan;
+use growler_results::files::phase_kind::PhaseKind;
+use growler_results::history::Recorder;
+use growler_results::run::RunFolder;
+use growler_results::test_file::{Phase, TestFile};
 pub(crate) use health::{Access, Listener, Outage, Scope};
 pub use load::{Counters, Load, Mode};
 use recording::description;

@@ -45,10 +45,11 @@ use std::time::Instant;
 
 use anyhow::Context;
 use growler_checker::collections::collect_tree::CollectTree;
-use growler_nemesis::Roster;
 use growler_nemesis::cluster::Cluster;
+use growler_nemesis::roster::Roster;
+use growler_plan::ExitKind;
 use growler_results::test_file::SystemUnderTest;
-use growler_results::verdict::node_events::{Controller, Exit, ExitKind, NodeEvent, Setting, Time};
+use growler_results::verdict::node_events::{Controller, Exit, NodeEvent, Setting, Time};
 use growler_results::visible::without_secrets;
 use growler_workloads::dynamodb::Endpoint;
 
@@ -298,7 +299,7 @@ impl System {
     }
 }
 
-fn local_exit(exit: growler_nemesis::Exit, last_line: Option<String>, clock: RunClock) -> NodeEvent {
+fn local_exit(exit: growler_nemesis::process::Exit, last_line: Option<String>, clock: RunClock) -> NodeEvent {
     let time = clock.time_of(exit.time);
     NodeEvent::Exit(Exit {
         node: exit.node,

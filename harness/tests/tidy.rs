@@ -15,7 +15,8 @@ fn root() -> PathBuf {
 
 fn sources() -> Vec<(PathBuf, String)> {
     let mut found = Vec::new();
-    for room in ["checker", "clock", "workloads", "nemesis", "results", "store", "harness", "bench", "tools"]
+    for room in
+        ["checker", "clock", "plan", "workloads", "nemesis", "results", "store", "harness", "bench", "tools"]
     {
         collect(&root().join(room), "rs", &mut found);
     }
@@ -53,15 +54,17 @@ fn crates_import_only_what_the_house_plan_allows() {
     let allowed: BTreeMap<&str, &[&str]> = BTreeMap::from([
         ("growler-checker", &[][..]),
         ("growler-clock", &[]),
-        ("growler-nemesis", &["growler-clock"]),
+        ("growler-plan", &[]),
+        ("growler-nemesis", &["growler-clock", "growler-plan"]),
         ("growler-store", &[]),
         ("growler-workloads", &["growler-checker", "growler-clock"]),
-        ("growler-results", &["growler-checker"]),
+        ("growler-results", &["growler-checker", "growler-plan"]),
         (
             "growler",
             &[
                 "growler-checker",
                 "growler-clock",
+                "growler-plan",
                 "growler-workloads",
                 "growler-nemesis",
                 "growler-results",

@@ -1,7 +1,7 @@
 //! Node clocks. The nemesis never changes the host's clock.
 //!
 //! Unmodified programs get a patched vDSO (`process`). A cooperating node reads a *clock page*, a small file that says how its
-//! clock differs from the host's; the two sides share only its format. [`ClockPages`] writes the pages, and queries a node's wall
+//! clock differs from the host's; the two sides share only its format. [`page::ClockPages`] writes the pages, and queries a node's wall
 //! clock to verify that it follows its page.
 
 pub mod page;
@@ -10,7 +10,6 @@ pub mod process;
 
 #[cfg(target_os = "macos")]
 pub use crate::platform::stand_ins::process;
-pub use page::ClockPages;
 
 /// The largest drift that a nemesis injects, in parts per million either way: 50 ms per second.
 ///
@@ -32,7 +31,7 @@ impl Strobe {
 
 /// Queries the wall clock of the named node, in nanoseconds since 1970.
 pub type WallClockReport = std::sync::Arc<
-    dyn Fn(crate::cluster::NodeName) -> futures_util::future::BoxFuture<'static, Result<i64, String>>
+    dyn Fn(growler_plan::NodeName) -> futures_util::future::BoxFuture<'static, Result<i64, String>>
         + Send
         + Sync,
 >;

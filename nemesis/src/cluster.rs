@@ -8,29 +8,18 @@ pub mod file_patterns;
 mod impairment;
 pub mod lease;
 mod shape;
-pub mod site;
 pub mod trap;
-pub mod undone;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
 use async_trait::async_trait;
+pub use disks::{Corruption, DiskErrors, DiskEvent, Disks};
+use growler_plan::{Grudge, NodeName};
+pub use impairment::{Impairment, Impairments};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
-
-pub use disks::{Corruption, DiskErrors, DiskEvent, Disks};
-pub use impairment::{Impairment, Impairments};
 pub use shape::{Membership, PlacedPartition, Placement, Placements, Splits};
-
-/// The name of a node. [`CLIENTS`] names all workers together, so that client links can be cut like any other.
-pub type NodeName = String;
-
-/// The name under which the workers appear in a grudge.
-pub const CLIENTS: &str = "clients";
-
-/// The cut links: `grudge[a]` holds the nodes whose traffic to `a` is dropped. A symmetric cut names both directions.
-pub type Grudge = BTreeMap<NodeName, BTreeSet<NodeName>>;
 
 /// A system under test, as faults see it.
 pub trait Cluster: Send + Sync {

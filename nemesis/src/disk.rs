@@ -35,6 +35,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
+use growler_plan::NodeName;
+use growler_plan::undone::Undone;
 use nix::unistd::mkdtemp;
 use tokio::process::Command;
 
@@ -44,8 +46,7 @@ use self::shared::Shared;
 use self::sites::SiteTable;
 use crate::cluster::file_patterns::FilePatterns;
 use crate::cluster::trap::{CrashPoints, SiteUse, Trap};
-use crate::cluster::undone::Undone;
-use crate::cluster::{ClusterError, Corruption, DiskErrors, Disks, NodeName, Unavailable};
+use crate::cluster::{ClusterError, Corruption, DiskErrors, Disks, Unavailable};
 
 /// How long a command of the probe may take.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(20);

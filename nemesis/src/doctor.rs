@@ -8,6 +8,7 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
+use growler_plan::{CLIENTS, Grudge};
 use nix::sys::resource::{Resource, getrlimit};
 use nix::unistd::mkdtemp;
 use serde::Serialize;
@@ -16,9 +17,9 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::time::{sleep, timeout};
 
 use crate::clock::page;
-use crate::cluster::{CLIENTS, Grudge, Network, ProcessState, Processes};
+use crate::cluster::{Network, ProcessState, Processes};
 use crate::fault::registry::kinds;
-use crate::network::{Link, ProxyNetwork};
+use crate::network::proxy::{Link, ProxyNetwork};
 use crate::process::{self, LocalProcesses, NodeCommand};
 
 /// How long a trial may take.
@@ -212,7 +213,7 @@ mod tests {
     #[tokio::test]
     async fn every_default_fault_has_a_finding_and_works_where_tests_run() {
         let findings = probe().await;
-        for fault in crate::DEFAULT_FAULTS {
+        for fault in crate::fault::registry::DEFAULT_FAULTS {
             assert!(findings.iter().any(|f| f.fault == fault), "{fault}");
         }
         for finding in &findings {

@@ -6,12 +6,13 @@
 use std::any::Any;
 use std::collections::BTreeMap;
 
+use growler_plan::{CLIENTS, Grudge, NodeName};
 use rand::RngExt;
 use rand::rngs::ChaCha8Rng;
 use rand::seq::{IndexedRandom, SliceRandom};
 use serde_json::{Value, json};
 
-use crate::cluster::{CLIENTS, Flaw, Grudge, NodeName};
+use crate::cluster::Flaw;
 use crate::network::grudge::{complete, isolate, merge};
 
 /// The probability that a fault of one process hits a majority instead.
@@ -34,7 +35,7 @@ pub struct Capabilities {
 pub struct PlanRequest {
     /// Determines all choices.
     pub seed: u64,
-    /// The kinds of fault, each a name from [`crate::faults`]; every one is planned at least once.
+    /// The kinds of fault, each a name from [`crate::fault::registry::faults`]; every one is planned at least once.
     pub kinds: Vec<String>,
     /// The nodes, in order.
     pub nodes: Vec<NodeName>,

@@ -1,16 +1,15 @@
 //! The kinds of fault, and the descriptor that each has beside its code.
 //!
-//! A [`Fault`] is one entry of a plan. It is injected, polled for evidence while it is active, and healed. It acts on the
+//! A [`kind::Fault`] is one entry of a plan. It is injected, polled for evidence while it is active, and healed. It acts on the
 //! cluster only through a [`Stage`](crate::stage::Stage), so that faults can overlap. Its parameters are the entry's
 //! `targets` and `detail`; see `docs/reference/faults.md#timed-faults`.
 
 mod clock;
 mod custom;
-pub mod facts;
-pub(crate) mod outage;
+pub mod outage;
 pub mod properties;
 pub mod disk {
-    pub(super) mod corrupt;
+    pub mod corrupt;
     mod counters;
     pub(crate) mod errors;
     pub mod power_loss;
@@ -42,8 +41,3 @@ pub mod registry;
 mod split;
 mod surge;
 mod targets;
-
-pub use self::kind::{Evidence, Fault, FaultKind, Injected};
-pub use self::registry::{DEFAULT_FAULTS, build, faults};
-#[allow(deprecated)]
-pub use crate::compat::FaultDescription;

@@ -1,7 +1,7 @@
 //! Injects faults into a cluster on a schedule, collects evidence that each took effect, and heals them.
 //!
 //! ```
-//! use growler_nemesis::{Capabilities, Plan, PlanRequest};
+//! use growler_nemesis::planner::{Capabilities, PlanRequest};
 //!
 //! const SECOND: u64 = 1_000_000_000;
 //! let request = PlanRequest {
@@ -15,15 +15,16 @@
 //!     custom: Vec::new(),
 //!     zones: Vec::new(),
 //! };
-//! let plan = Plan::random(&request)?;
+//! let plan = request.random_plan()?;
 //! assert!(plan.faults.iter().any(|fault| fault.fault == "kill"));
-//! assert_eq!(plan, Plan::random(&request)?);
-//! # Ok::<(), growler_nemesis::PlanError>(())
+//! assert_eq!(plan, request.random_plan()?);
+//! # Ok::<(), growler_nemesis::planner::PlanError>(())
 //! ```
 //!
-//! A [`Plan`] says which faults are active when. It comes from a seed or from a file. A [`Nemesis`] executes it on a
-//! [`cluster::Cluster`] and heals every fault, also when it is stopped early. The crate knows the system under test only as
-//! named nodes with links, processes, clocks and disks; [`ProxyNetwork`] and [`LocalProcesses`] provide the first two.
+//! A [`Plan`](growler_plan::Plan) says which faults are active when. It comes from a seed or from a file. A
+//! [`run::Nemesis`] executes it on a [`cluster::Cluster`] and heals every fault, also when it is stopped early. The crate knows the
+//! system under test only as named nodes with links, processes, clocks and disks; [`network::proxy`] and [`process`] provide the
+//! first two.
 //!
 //! ```text
 //! plan ──► Nemesis ──► Fault ──► Stage ──► Cluster (Processes, Network, Clocks, Disks, Roles)
@@ -34,7 +35,6 @@
 pub mod agent;
 pub mod clock;
 pub mod cluster;
-mod compat;
 #[cfg(target_os = "linux")]
 pub mod disk;
 pub mod doctor;
@@ -43,27 +43,13 @@ pub mod fault;
 #[cfg(target_os = "linux")]
 pub mod namespace;
 pub mod network;
-pub mod plan;
 pub mod planner;
 pub mod platform;
 pub mod process;
-mod roster;
+pub mod roster;
 pub mod run;
 pub mod scenario;
 pub mod stage;
 
-pub use clock::{ClockPages, MAX_DRIFT_PPM, WallClockReport};
-pub use fault::{DEFAULT_FAULTS, FaultKind, faults};
-pub use network::{Link, ProxyNetwork};
-pub use plan::{Outcome, Plan, PlannedFault, TOLD};
-pub use planner::recipes::{Recipe, recipes};
-pub use planner::{Capabilities, PlanError, PlanRequest};
 #[cfg(target_os = "macos")]
 pub use platform::stand_ins::{disk, namespace};
-pub use process::{Exit, LocalProcesses, NodeCommand};
-pub use roster::{Roster, Standing};
-pub use run::{ActiveFault, NOT_REACHED, Nemesis, NemesisReport};
-pub use stage::{Capability, FaultId};
-
-#[allow(deprecated)]
-pub use compat::FaultDescription;

@@ -1,6 +1,6 @@
 //! Links between nodes, and between clients and nodes.
 //!
-//! [`grudge`] builds the shapes of partitions. Two backends implement [`crate::cluster::Network`]: [`ProxyNetwork`], whose TCP
+//! [`grudge`] builds the shapes of partitions. Two backends implement [`crate::cluster::Network`]: [`proxy::ProxyNetwork`], whose TCP
 //! proxies need no privileges, and the packet switch between Linux namespaces.
 
 pub mod grudge;
@@ -10,4 +10,3 @@ pub mod switch;
 
 #[cfg(target_os = "macos")]
 pub use crate::platform::stand_ins::switch;
-pub use proxy::{Link, ProxyError, ProxyNetwork};

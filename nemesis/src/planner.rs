@@ -6,11 +6,12 @@ mod leader_pauses;
 mod membership;
 pub mod recipes;
 mod schedule;
-mod skew;
+pub mod skew;
+
+use growler_plan::Plan;
 
 pub(crate) use self::schedule::Episodes;
 pub use crate::draw::{Capabilities, PlanRequest};
-use crate::plan::Plan;
 
 /// Why no plan can be made.
 #[derive(Debug, Clone, PartialEq, thiserror::Error)]
@@ -79,7 +80,7 @@ impl PlanError {
     }
 }
 
-impl Plan {
+impl PlanRequest {
     /// Generates a random plan from the request's seed.
     ///
     /// The main phase is a sequence of *episodes*, separated by quiet periods in which recovery can be observed. An episode has one
@@ -88,7 +89,7 @@ impl Plan {
     ///
     /// # Errors
     /// When a kind is unknown, there is no node, or the main phase is too short.
-    pub fn random(request: &PlanRequest) -> Result<Self, PlanError> {
-        schedule::random(request, |_| request.nodes.clone())
+    pub fn random_plan(&self) -> Result<Plan, PlanError> {
+        schedule::random(self, |_| self.nodes.clone())
     }
 }

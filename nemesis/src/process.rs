@@ -11,7 +11,7 @@
 mod container;
 pub mod kept_log;
 pub mod listeners;
-pub mod own_exits;
+mod own_exits;
 mod process_tree;
 pub mod slot;
 mod spawner;
@@ -30,6 +30,7 @@ use std::{fmt, io};
 use async_trait::async_trait;
 use futures_util::future::join_all;
 use growler_clock::timeout;
+use growler_plan::NodeName;
 use nix::sys::signal::Signal;
 use nix::unistd::Pid;
 use parking_lot::Mutex;
@@ -39,13 +40,12 @@ use tokio::time::sleep;
 use self::process_tree::ProcessTree;
 use self::slot::{Ended, Slot};
 use self::spawner::{Spawner, kill_and_reap};
-use crate::cluster::{ClusterError, NodeName, ProcessState, Processes, Shutdown};
-use crate::network::ProxyNetwork;
+use crate::cluster::{ClusterError, ProcessState, Processes, Shutdown};
+use crate::network::proxy::ProxyNetwork;
 use crate::network::switch::SwitchNetwork;
-pub use crate::platform::die_with_parent;
 #[cfg(target_os = "macos")]
 use crate::platform::stand_ins::container;
-use crate::platform::{IS_LINUX, Tripwire};
+use crate::platform::{IS_LINUX, Tripwire, die_with_parent};
 
 /// How long the kernel may take to end, stop or resume a process.
 const SIGNAL_TIMEOUT: Duration = Duration::from_secs(10);
@@ -192,6 +192,31 @@ impl LocalProcesses {
     /// The process could not be created, exited, or did not listen in time.
     pub async fn try_start(&self, node: &str) -> Result<(), StartError> {
         self.start_with(node, AtTimeout::Kill).await
+    }
+
+    /// [`Self::try_start`], but a restarted node that is too slow is left running. Its links open once it listens.
+    pub async fn start_sparing_restarts(self: &Arc<Self>, node: &str) -> Result<(), StartError> {
+        let slot = self.slot(node, "start")?;
+        let started =
+            self.start_with(node, if slot.has_listened() { AtTimeout::Leave } else { AtTimeout::Kill }).await;
+
+        if let Some((ended, false)) = slot.living() {
+            // Weak, so that a drop still kills the nodes.
+            let processes = Arc::downgrade(self);
+            let slot = Arc::clone(slot);
+            let node = node.to_owned();
+            tokio::spawn(async move {
+                while let Some(processes) = processes.upgrade().filter(|_| ended.borrow().is_none()) {
+                    if timeout(LATE_START_POLL, processes.listens(slot.command.ready)).await.is_ok()
+                        && ended.borrow().is_none()
+                    {
+                        slot.mark_listening();
+                        return (processes.on_up)(&node);
+                    }
+                }
+            });
+        }
+        started
     }
 
     async fn start_with(&self, node: &str, at_timeout: AtTimeout) -> Result<(), StartError> {
@@ -414,32 +439,6 @@ const LATE_START_POLL: Duration = Duration::from_millis(500);
 enum AtTimeout {
     Kill,
     Leave,
-}
-
-/// [`LocalProcesses::try_start`], but a restarted node that is too slow is left running. Its links open once it listens.
-pub async fn start_sparing_restarts(processes: &Arc<LocalProcesses>, node: &str) -> Result<(), StartError> {
-    let slot = processes.slot(node, "start")?;
-    let started = processes
-        .start_with(node, if slot.has_listened() { AtTimeout::Leave } else { AtTimeout::Kill })
-        .await;
-
-    if let Some((ended, false)) = slot.living() {
-        // Weak, so that a drop still kills the nodes.
-        let processes = Arc::downgrade(processes);
-        let slot = Arc::clone(slot);
-        let node = node.to_owned();
-        tokio::spawn(async move {
-            while let Some(processes) = processes.upgrade().filter(|_| ended.borrow().is_none()) {
-                if timeout(LATE_START_POLL, processes.listens(slot.command.ready)).await.is_ok()
-                    && ended.borrow().is_none()
-                {
-                    slot.mark_listening();
-                    return (processes.on_up)(&node);
-                }
-            }
-        });
-    }
-    started
 }
 
 fn build(node: &NodeCommand) -> io::Result<Command> {

@@ -3,9 +3,10 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use growler_plan::NodeName;
 use tokio::sync::watch;
 
-use crate::cluster::{Cluster, NodeName};
+use crate::cluster::Cluster;
 
 /// A node's place in its cluster.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -14,20 +14,16 @@ pub mod scenarios;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use growler_plan::{NodeName, Plan};
 use tokio::runtime::Handle;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
 use self::executor::{Executed, Executor, Schedule};
-use crate::cluster::{Cluster, ClusterError, LoadControl, NemesisEvent, NodeName};
-pub use crate::fault::outage::Outage;
-use crate::plan::Plan;
+use crate::cluster::{Cluster, ClusterError, LoadControl, NemesisEvent};
+use crate::fault::outage::Outage;
 use crate::roster::Roster;
-pub use crate::stage::RunClock;
-use crate::stage::{FaultId, Stage};
-
-/// The reason for skipping a fault that was not yet due when the run stopped.
-pub const NOT_REACHED: &str = "the run was stopped early, before its time had come";
+use crate::stage::{FaultId, RunClock, Stage};
 
 /// A fault that is active, or is being injected or healed.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -106,7 +102,7 @@ impl Nemesis {
         clock: RunClock,
         sink: EventSink,
     ) -> Self {
-        let (stage, in_force) = (Stage::with_roster(cluster, roster, clock), watch::Sender::new(Vec::new()));
+        let (stage, in_force) = (Stage::new(cluster, roster, clock), watch::Sender::new(Vec::new()));
         Self { plan, executor: Arc::new(Executor { stage, sink, in_force, observer: OnceLock::new() }) }
     }
 

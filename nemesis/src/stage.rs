@@ -20,6 +20,7 @@ use std::fmt;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use growler_plan::NodeName;
 use parking_lot::Mutex;
 use serde::Serialize;
 
@@ -31,7 +32,7 @@ pub(crate) use self::disks::minority;
 use self::links::LinkHolds;
 pub use self::processes::Hold;
 use self::processes::ProcessHolds;
-use crate::cluster::{Cluster, ClusterError, LoadControl, Membership, Mishaps, Network, NodeName, Processes};
+use crate::cluster::{Cluster, ClusterError, LoadControl, Membership, Mishaps, Network, Processes};
 use crate::roster::Roster;
 
 /// How long a fault waits to learn the leaders, before it continues without.
@@ -143,7 +144,9 @@ impl fmt::Debug for Stage {
 }
 
 impl Stage {
-    pub(crate) fn with_roster(cluster: Arc<dyn Cluster>, roster: Roster, clock: RunClock) -> Self {
+    /// A stage on which nothing is held yet. `clock` gives nanoseconds since the run began.
+    #[must_use]
+    pub fn new(cluster: Arc<dyn Cluster>, roster: Roster, clock: RunClock) -> Self {
         let (nodes, serving) = (cluster.nodes(), roster.serving());
         let life = |node| tokio::sync::Mutex::new(ProcessHolds::new(!serving.contains(node)));
         Self {

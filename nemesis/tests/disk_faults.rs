@@ -4,16 +4,20 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use growler_nemesis::cluster::{DiskEvent, ProcessState};
-use growler_nemesis::fault::{Evidence, Fault, build};
+use growler_nemesis::fault::disk::corrupt::check_corruption;
+use growler_nemesis::fault::kind::{Evidence, Fault};
+use growler_nemesis::fault::registry::build;
+use growler_nemesis::planner::{Capabilities, PlanError, PlanRequest};
+use growler_nemesis::roster::Roster;
 use growler_nemesis::stage::Stage;
-use growler_nemesis::{Capabilities, Plan, PlanError, PlanRequest, PlannedFault};
+use growler_plan::{FaultEntry, Plan};
 use serde_json::{Value, json};
 
 use crate::fake::{Fake, clock};
 
-fn planned(fault: &str, targets: &[&str], detail: Value) -> PlannedFault {
+fn planned(fault: &str, targets: &[&str], detail: Value) -> FaultEntry {
     let targets = targets.iter().map(|target| (*target).to_owned()).collect();
-    PlannedFault { fault: fault.to_owned(), targets, detail, ..PlannedFault::default() }
+    FaultEntry { fault: fault.to_owned(), targets, detail, ..FaultEntry::default() }
 }
 
 /// Faults are injected and healed step by step, so that no test depends on time.
@@ -26,7 +30,7 @@ struct Scene {
 impl Scene {
     fn new() -> Self {
         let fake = Fake::new();
-        Self { stage: Stage::new(fake.clone(), clock()), fake, faults: Vec::new() }
+        Self { stage: Stage::new(fake.clone(), Roster::of(&*fake), clock()), fake, faults: Vec::new() }
     }
 
     fn fail_stop() -> Self {
@@ -227,21 +231,21 @@ fn random_plans_corrupt_one_minority_within_one_zone_and_the_limit() {
     let zones = [&["n1", "n2"][..], &["n3", "n4"], &["n5"]];
     let zones: Vec<Vec<String>> = zones.map(|zone| zone.iter().map(|n| (*n).to_owned()).collect()).into();
     for seed in 0..50 {
-        let plan = Plan::random(&request(seed, 5, 5)).unwrap();
-        assert!((1..=2).contains(&victims(&plan).len()) && plan.check_corruption(5).is_ok());
+        let plan = request(seed, 5, 5).random_plan().unwrap();
+        assert!((1..=2).contains(&victims(&plan).len()) && check_corruption(&plan, 5).is_ok());
 
-        let plan = Plan::random(&PlanRequest { zones: zones.clone(), ..request(seed, 5, 5) }).unwrap();
+        let plan = PlanRequest { zones: zones.clone(), ..request(seed, 5, 5) }.random_plan().unwrap();
         assert!(zones.iter().any(|zone| victims(&plan).iter().all(|node| zone.contains(node))));
 
-        let plan = Plan::random(&PlanRequest { zones: zones.clone(), ..request(seed, 5, 2) }).unwrap();
+        let plan = PlanRequest { zones: zones.clone(), ..request(seed, 5, 2) }.random_plan().unwrap();
         assert!(victims(&plan).len() == 1 && plan.faults.iter().all(|fault| fault.targets.len() <= 1));
     }
-    assert!(matches!(Plan::random(&request(1, 2, 2)), Err(PlanError::TooFewNodes { needed: 3, .. })));
+    assert!(matches!(request(1, 2, 2).random_plan(), Err(PlanError::TooFewNodes { needed: 3, .. })));
 }
 
 #[test]
 fn random_power_losses_have_every_shape() {
-    let plans = (0..10).flat_map(|seed| Plan::random(&request(seed, 5, 5)).unwrap().faults);
+    let plans = (0..10).flat_map(|seed| request(seed, 5, 5).random_plan().unwrap().faults);
     let details: Vec<_> =
         plans.filter(|fault| fault.fault == "power-loss").map(|fault| fault.detail).collect();
     let shapes: BTreeSet<_> = details.iter().map(|detail| detail["shape"].as_str().unwrap()).collect();
@@ -255,7 +259,7 @@ fn random_power_losses_have_every_shape() {
 #[test]
 fn plans_that_could_corrupt_more_than_a_minority_are_rejected() {
     let check =
-        |faults: &[PlannedFault], nodes| Plan { seed: 0, faults: faults.to_vec() }.check_corruption(nodes);
+        |faults: &[FaultEntry], nodes| check_corruption(&Plan { seed: 0, faults: faults.to_vec() }, nodes);
     let both = ["n1", "n2"].map(|node| planned("corrupt", &[node], Value::Null));
     assert!(check(&both, 5).is_ok() && check(&both[..1], 3).is_ok());
     assert!(check(&both, 4).unwrap_err().ends_with("at most 1 of 4 nodes"));

@@ -1,6 +1,7 @@
 //! Plans with more pauses of the leader.
 
-use growler_nemesis::{Capabilities, Plan, PlanRequest, PlannedFault};
+use growler_nemesis::planner::{Capabilities, PlanRequest};
+use growler_plan::{FaultEntry, Plan};
 
 fn request(seed: u64, seconds: u64, roles: bool) -> PlanRequest {
     PlanRequest {
@@ -18,8 +19,8 @@ fn request(seed: u64, seconds: u64, roles: bool) -> PlanRequest {
 
 /// How many pauses of the leader overlap no other fault.
 fn lone_pauses(plan: &Plan) -> usize {
-    let overlapping = |one: &PlannedFault| {
-        plan.faults.iter().filter(|f| f.planned[0] < one.planned[1] && one.planned[0] < f.planned[1]).count()
+    let overlapping = |one: &FaultEntry| {
+        plan.faults.iter().filter(|f| f.due()[0] < one.due()[1] && one.due()[0] < f.due()[1]).count()
     };
     plan.faults
         .iter()
@@ -32,8 +33,8 @@ fn two_minutes_pause_the_leader_several_times_and_keep_every_kind() {
     let (mut before, mut after) = (0, 0);
     for seed in 0..100 {
         let request = request(seed, 118, true);
-        let random = Plan::random(&request).unwrap();
-        let plan = random.clone().with_leader_pauses(&request);
+        let random = request.random_plan().unwrap();
+        let plan = request.with_leader_pauses(random.clone());
         assert!(request.kinds.iter().all(|kind| plan.faults.iter().any(|f| f.fault == *kind)), "{seed}");
         let kills_all =
             |plan: &Plan| plan.faults.iter().any(|f| f.fault == "kill" && f.detail["shape"] == "all");
@@ -47,7 +48,7 @@ fn two_minutes_pause_the_leader_several_times_and_keep_every_kind() {
 #[test]
 fn short_plans_and_clusters_without_a_known_leader_stay_as_they_are() {
     for request in [request(1, 28, true), request(1, 118, false)] {
-        let random = Plan::random(&request).unwrap();
-        assert_eq!(random.clone().with_leader_pauses(&request), random);
+        let random = request.random_plan().unwrap();
+        assert_eq!(request.with_leader_pauses(random.clone()), random);
     }
 }

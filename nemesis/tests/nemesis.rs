@@ -4,10 +4,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use growler_nemesis::cluster::{Cluster as _, ClusterError, NemesisEvent, ProcessState};
-use growler_nemesis::plan::{Condition, Outcome, Plan, PlannedFault};
+use growler_nemesis::planner::recipes::recipes;
 use growler_nemesis::planner::{Capabilities, PlanRequest};
-use growler_nemesis::recipes;
 use growler_nemesis::run::{Nemesis, NemesisReport};
+use growler_plan::{Condition, FaultEntry, FaultOutcome, Plan};
 use parking_lot::Mutex;
 use serde_json::{Value, json};
 use tokio::sync::watch;
@@ -18,17 +18,17 @@ const MS: u64 = 1_000_000;
 /// Only stops a hang.
 const SOON: Duration = Duration::from_secs(90);
 
-fn planned(fault: &str, targets: &[&str], detail: Value, window_ms: [u64; 2]) -> PlannedFault {
-    PlannedFault {
+fn planned(fault: &str, targets: &[&str], detail: Value, window_ms: [u64; 2]) -> FaultEntry {
+    FaultEntry {
         fault: fault.to_owned(),
         targets: targets.iter().map(|t| (*t).to_owned()).collect(),
         detail,
-        planned: window_ms.map(|ms| ms * MS),
-        ..PlannedFault::default()
+        planned: Some(window_ms.map(|ms| ms * MS)),
+        ..FaultEntry::default()
     }
 }
 
-fn plan(faults: Vec<PlannedFault>) -> Plan {
+fn plan(faults: Vec<FaultEntry>) -> Plan {
     Plan { seed: 1, faults }
 }
 
@@ -43,11 +43,11 @@ async fn carry_out(fake: &Arc<Fake>, plan: Plan) -> (NemesisReport, Vec<NemesisE
     (report, events)
 }
 
-fn outcome(fault: &PlannedFault) -> (Option<Outcome>, Option<&str>) {
+fn outcome(fault: &FaultEntry) -> (Option<FaultOutcome>, Option<&str>) {
     (fault.outcome, fault.reason.as_deref())
 }
 
-const INSTALLED: (Option<Outcome>, Option<&str>) = (Some(Outcome::Installed), None);
+const INSTALLED: (Option<FaultOutcome>, Option<&str>) = (Some(FaultOutcome::Installed), None);
 
 #[tokio::test]
 async fn a_random_plan_is_carried_out_with_evidence_for_every_fault_and_all_is_healed() {
@@ -63,7 +63,7 @@ async fn a_random_plan_is_carried_out_with_evidence_for_every_fault_and_all_is_h
         custom: Vec::new(),
         zones: Vec::new(),
     };
-    let plan = Plan::random(&request).unwrap();
+    let plan = request.random_plan().unwrap();
     let (report, events) = carry_out(&fake, plan.clone()).await;
     assert_eq!((report.heal_errors.len(), report.crashed.len()), (0, 0), "{report:?}");
     assert!(fake.is_healed(), "{:?}", fake.done());
@@ -72,12 +72,12 @@ async fn a_random_plan_is_carried_out_with_evidence_for_every_fault_and_all_is_h
         assert_eq!(outcome(is), INSTALLED, "{is:?}");
         assert_eq!(is.planned, was.planned);
         assert!(!is.targets.is_empty() && is.evidence.is_object());
-        let [begun, ended] = is.actual.unwrap();
-        assert!(begun >= was.planned[0] && ended >= was.planned[1] && ended > begun, "{is:?}");
+        let [begun, ended] = is.completed().unwrap();
+        assert!(begun >= was.due()[0] && ended >= was.due()[1] && ended > begun, "{is:?}");
     }
     // What was written down can be carried out again.
     let (again, _) = carry_out(&Fake::new(), report.plan).await;
-    assert!(again.plan.faults.iter().all(|f| f.outcome == Some(Outcome::Installed)));
+    assert!(again.plan.faults.iter().all(|f| f.outcome == Some(FaultOutcome::Installed)));
 }
 
 #[tokio::test]
@@ -133,7 +133,7 @@ async fn a_node_that_is_killed_twice_stays_dead_until_both_are_over() {
     let (report, _) = carry_out(&fake, plan(faults)).await;
     assert_eq!(fake.done()[..2], ["kill n1", "kill n2"]);
     assert_eq!(fake.done().len(), 4, "{:?}", fake.done());
-    assert!(report.plan.faults[0].actual.unwrap()[1] < report.plan.faults[1].actual.unwrap()[1]);
+    assert!(report.plan.faults[0].completed().unwrap()[1] < report.plan.faults[1].completed().unwrap()[1]);
     assert_eq!(outcome(&report.plan.faults[1]), INSTALLED, "n2 was alive before");
     let seen = &report.plan.faults[1].evidence["processes"];
     assert_eq!(seen["n1"]["alive_before"], false);
@@ -196,7 +196,7 @@ async fn what_leaves_no_trace_is_indeterminate() {
     ];
     let (report, _) = carry_out(&fake, plan(faults)).await;
     let outcomes: Vec<_> = report.plan.faults.iter().map(outcome).collect();
-    let indeterminate = |reason| (Some(Outcome::Indeterminate), Some(reason));
+    let indeterminate = |reason| (Some(FaultOutcome::Indeterminate), Some(reason));
     assert_eq!(
         outcomes,
         [
@@ -223,7 +223,7 @@ async fn what_cannot_be_done_is_skipped_with_the_reason_and_no_event() {
     assert!(reasons[1].starts_with("unknown fault `earthquake`; available: partition, "));
     assert!(reasons[2].starts_with("invalid detail for the partition fault: "), "{}", reasons[2]);
     for fault in &report.plan.faults {
-        assert_eq!((fault.outcome, fault.actual), (Some(Outcome::Skipped), None));
+        assert_eq!((fault.outcome, fault.actual), (Some(FaultOutcome::Skipped), None));
     }
     assert!(events.is_empty() && fake.done().is_empty());
 }
@@ -241,7 +241,7 @@ async fn a_stop_heals_at_once_and_skips_the_rest() {
     let mut in_force = nemesis.in_force();
     let (stop, stopped) = watch::channel(false);
     let running = tokio::spawn(nemesis.run(stopped));
-    let three = |all: &Vec<growler_nemesis::ActiveFault>| {
+    let three = |all: &Vec<growler_nemesis::run::ActiveFault>| {
         all.len() == 3 && fake.done().len() == 3 && all.iter().all(|f| !f.targets.is_empty())
     };
     tokio::time::timeout(SOON, async {
@@ -256,7 +256,7 @@ async fn a_stop_heals_at_once_and_skips_the_rest() {
     assert!(fake.is_healed() && in_force.borrow().is_empty());
     assert_eq!(
         outcome(&report.plan.faults[3]),
-        (Some(Outcome::Skipped), Some("the run was stopped early, before its time had come"))
+        (Some(FaultOutcome::Skipped), Some("the run was stopped early, before its time had come"))
     );
     assert_eq!(report.plan.faults[3].evidence, json!({ "reached": false }));
     assert_eq!(outcome(&report.plan.faults[0]), INSTALLED);
@@ -300,7 +300,7 @@ async fn a_node_that_does_not_start_again_is_reported_as_crashed() {
         reason: "its data folder is unreadable".to_owned(),
     };
     assert_eq!((report.crashed, report.heal_errors), (vec![error], vec![]));
-    assert_eq!(report.plan.faults[1].outcome, Some(Outcome::Indeterminate));
+    assert_eq!(report.plan.faults[1].outcome, Some(FaultOutcome::Indeterminate));
 }
 
 #[tokio::test]
@@ -315,7 +315,7 @@ async fn a_node_that_died_unasked_is_reported_once_and_not_started() {
     assert_eq!(report.crashed.len(), 1);
     assert_eq!(report.crashed[0].to_string(), "watch n3: its process crashed");
     assert_eq!(fake.done(), ["pause n1", "resume n1"]);
-    assert_eq!(report.plan.faults[0].outcome, Some(Outcome::Indeterminate));
+    assert_eq!(report.plan.faults[0].outcome, Some(FaultOutcome::Indeterminate));
     assert_eq!(outcome(&report.plan.faults[1]), INSTALLED);
 }
 
@@ -330,7 +330,7 @@ async fn what_cannot_be_healed_is_reported() {
     .await;
     assert_eq!(report.heal_errors.len(), 1);
     assert_eq!(report.heal_errors[0].to_string(), "cut n1: the switch does not answer");
-    assert_eq!(report.plan.faults[0].outcome, Some(Outcome::Installed));
+    assert_eq!(report.plan.faults[0].outcome, Some(FaultOutcome::Installed));
 }
 
 #[tokio::test]
@@ -373,7 +373,7 @@ async fn a_node_that_could_not_be_stopped_for_its_upgrade_is_not_rolled_back() {
 async fn a_fault_can_follow_another_one_to_its_target_and_wait_for_a_leader() {
     let fake = Fake::new();
     let leader = json!({ "role": "leader", "clients": false });
-    let waits = |node: &str, times| PlannedFault {
+    let waits = |node: &str, times| FaultEntry {
         when: Some(Condition::Leads(node.to_owned())),
         ..planned("kill", &["n1"], Value::Null, times)
     };
@@ -398,7 +398,10 @@ async fn a_fault_can_follow_another_one_to_its_target_and_wait_for_a_leader() {
     assert_eq!([all[0], all[1], all[3]], [INSTALLED; 3], "{report:?}");
     assert_eq!(report.plan.faults[1].targets, ["n2"], "whom the partition met");
     assert!(all[2].1.unwrap().contains("hit no node"));
-    assert_eq!(all[4], (Some(Outcome::Skipped), Some("n9 was not the leader during the fault's window")));
+    assert_eq!(
+        all[4],
+        (Some(FaultOutcome::Skipped), Some("n9 was not the leader during the fault's window"))
+    );
 }
 
 #[tokio::test]
@@ -419,7 +422,7 @@ async fn every_recipe_can_be_carried_out_and_leaves_nothing_broken() {
         };
         let (report, _) = carry_out(&fake, recipe.plan(&request).unwrap()).await;
         assert!(
-            report.plan.faults.iter().all(|f| f.outcome == Some(Outcome::Installed)),
+            report.plan.faults.iter().all(|f| f.outcome == Some(FaultOutcome::Installed)),
             "{}: {report:?}",
             recipe.name
         );
@@ -446,7 +449,7 @@ async fn region_faults_hit_one_whole_region_and_spare_its_clients() {
     let between = json!({ "n1": ["n3"], "n2": ["n3"], "n3": ["n1", "n2"] });
     assert_eq!((&faults[1].detail["grudge"], &faults[2].detail["links"]), (&between, &between));
     assert_eq!(faults[3].detail["clocks"]["n2"]["offset_ns"], -2_000_000_000);
-    assert_eq!(outcome(&faults[4]), (Some(Outcome::Skipped), Some("no member is in that region")));
+    assert_eq!(outcome(&faults[4]), (Some(FaultOutcome::Skipped), Some("no member is in that region")));
     assert!(fake.is_healed(), "{:?}", fake.done());
 }
 

@@ -3,9 +3,12 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use growler_nemesis::cluster::{CLIENTS, Cluster, Network, NodeName};
+use growler_nemesis::cluster::{Cluster, Network};
+use growler_nemesis::fault;
+use growler_nemesis::network::proxy::{Link, ProxyNetwork};
+use growler_nemesis::roster::Roster;
 use growler_nemesis::stage::Stage;
-use growler_nemesis::{Link, PlannedFault, ProxyNetwork, fault};
+use growler_plan::{CLIENTS, FaultEntry, NodeName};
 use serde_json::json;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
@@ -44,9 +47,9 @@ async fn held_connects_count_only_between_nodes_that_have_used_their_link() {
     let links = [CLIENTS, "n1"].map(|from| Link { from: from.to_owned(), to: "n2".to_owned(), target });
     let cluster = Arc::new(Proxied(ProxyNetwork::bind(links.into()).await.unwrap()));
     cluster.0.node_up("n2").unwrap();
-    let stage = Stage::new(cluster.clone(), Arc::new(|| 0));
+    let stage = Stage::new(cluster.clone(), Roster::of(&*cluster), Arc::new(|| 0));
     let detail = json!({ "grudge": { "n2": ["n1", CLIENTS] } });
-    let planned = PlannedFault { fault: "partition".to_owned(), detail, ..PlannedFault::default() };
+    let planned = FaultEntry { fault: "partition".to_owned(), detail, ..FaultEntry::default() };
     let mut established = cluster.connect("n1").await;
     let (mut accepted, _) = listener.accept().await.unwrap();
     established.write_u8(1).await.unwrap();

@@ -3,10 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use growler_nemesis::clock::MAX_DRIFT_PPM;
-use growler_nemesis::cluster::{ClockSetting, Grudge};
-use growler_nemesis::{
-    Capabilities, DEFAULT_FAULTS, Plan, PlanError, PlanRequest, PlannedFault, fault, faults, recipes,
-};
+use growler_nemesis::cluster::ClockSetting;
+use growler_nemesis::fault;
+use growler_nemesis::fault::registry::{DEFAULT_FAULTS, faults};
+use growler_nemesis::planner::recipes::recipes;
+use growler_nemesis::planner::{Capabilities, PlanError, PlanRequest};
+use growler_plan::{FaultEntry, Grudge, Plan};
 use proptest::prelude::*;
 
 const SECOND: u64 = 1_000_000_000;
@@ -29,7 +31,7 @@ fn request(seed: u64, kinds: &[&str], nodes: usize, seconds: f64) -> PlanRequest
 
 /// The stretches of time in which something is in force, merged.
 fn busy(plan: &Plan) -> Vec<[u64; 2]> {
-    let mut windows: Vec<[u64; 2]> = plan.faults.iter().map(|f| f.planned).collect();
+    let mut windows: Vec<[u64; 2]> = plan.faults.iter().map(FaultEntry::due).collect();
     windows.sort_unstable();
     let mut merged: Vec<[u64; 2]> = Vec::new();
     for [begin, end] in windows {
@@ -46,15 +48,15 @@ fn calm(plan: &Plan) -> Vec<u64> {
     busy(plan).windows(2).map(|pair| pair[1][0] - pair[0][1]).collect()
 }
 
-fn overlap(a: &PlannedFault, b: &PlannedFault) -> bool {
-    a.planned[0] < b.planned[1] && b.planned[0] < a.planned[1]
+fn overlap(a: &FaultEntry, b: &FaultEntry) -> bool {
+    a.due()[0] < b.due()[1] && b.due()[0] < a.due()[1]
 }
 
-fn of<'a>(plan: &'a Plan, kind: &str) -> Vec<&'a PlannedFault> {
+fn of<'a>(plan: &'a Plan, kind: &str) -> Vec<&'a FaultEntry> {
     plan.faults.iter().filter(|f| f.fault == kind).collect()
 }
 
-fn clocks(fault: &PlannedFault) -> BTreeMap<String, ClockSetting> {
+fn clocks(fault: &FaultEntry) -> BTreeMap<String, ClockSetting> {
     serde_json::from_value(fault.detail["clocks"].clone()).unwrap()
 }
 
@@ -68,9 +70,9 @@ fn leader_partition_meets_jump(plan: &Plan, nodes: usize) -> bool {
             let settings = clocks(c);
             settings.len() == nodes
                 && settings.values().all(|s| s.offset_ns <= -5 * SECOND.cast_signed())
-                && c.planned[0] > p.planned[0]
-                && c.planned[0] - p.planned[0] <= SECOND / 2
-                && p.planned[1] - c.planned[0] >= SECOND
+                && c.due()[0] > p.due()[0]
+                && c.due()[0] - p.due()[0] <= SECOND / 2
+                && p.due()[1] - c.due()[0] >= SECOND
         })
     })
 }
@@ -81,14 +83,14 @@ fn check_rules(request: &PlanRequest, plan: &Plan) {
         assert!(plan.faults.iter().any(|f| f.fault == *kind), "{kind} is not planned");
     }
     for (id, fault) in plan.faults.iter().enumerate() {
-        let [begin, over] = fault.planned;
+        let [begin, over] = fault.planned.unwrap();
         assert!(begin >= start && over <= end, "outside of the main phase");
         assert!(over - begin >= request.min_window_ns, "too short: {fault:?}");
         assert_eq!((fault.actual, fault.outcome, &fault.reason), (None, None, &None));
         assert!(fault.targets.iter().all(|t| request.nodes.contains(t)));
         fault::build(id, fault).map(|_| ()).unwrap();
     }
-    assert!(plan.faults.is_sorted_by_key(|f| f.planned[0]));
+    assert!(plan.faults.is_sorted_by_key(|f| f.due()[0]));
     let covered: u64 = busy(plan).iter().map(|[a, b]| b - a).sum();
     assert!(covered as f64 >= request.cover * (end - start) as f64, "covers only {covered} ns");
 }
@@ -108,16 +110,16 @@ proptest! {
     ) {
         let mut request = request(seed, &kinds, nodes, seconds);
         (request.cover, request.can) = (cover, Capabilities { roles, peer_links, most_away: usize::MAX });
-        match Plan::random(&request) {
+        match request.random_plan() {
             Ok(plan) => {
                 check_rules(&request, &plan);
                 prop_assert!(roles || plan.faults.iter().all(|f| f.detail.get("role").is_none()));
-                prop_assert_eq!(&plan, &Plan::random(&request).unwrap(), "not from the seed alone");
+                prop_assert_eq!(&plan, &request.random_plan().unwrap(), "not from the seed alone");
             }
             Err(PlanError::TooShort { needed_s, .. }) => {
                 prop_assert!(needed_s > seconds - 0.1);
                 request.window[1] = request.window[0] + (needed_s * 1e9).ceil() as u64;
-                check_rules(&request, &Plan::random(&request).unwrap());
+                check_rules(&request, &request.random_plan().unwrap());
             }
             Err(PlanError::TooFewNodes { .. }) => prop_assert!(nodes < 3 && kinds.contains(&"corrupt")),
             Err(e) => panic!("{e}"),
@@ -127,7 +129,7 @@ proptest! {
     #[test]
     fn the_default_set_fits_into_nine_seconds_with_calm_to_recover_in(seed: u64) {
         let request = request(seed, &DEFAULT_FAULTS, 3, 9.0);
-        let plan = Plan::random(&request).unwrap();
+        let plan = request.random_plan().unwrap();
         check_rules(&request, &plan);
         prop_assert!(calm(&plan).iter().any(|gap| *gap >= MIN_WINDOW), "{:?}", calm(&plan));
         prop_assert!(leader_partition_meets_jump(&plan, 3));
@@ -136,15 +138,15 @@ proptest! {
     #[test]
     fn thirty_seconds_hold_about_ten_faults_composed_and_with_calm_between(seed: u64) {
         let request = request(seed, &DEFAULT_FAULTS, 3, 27.0);
-        let plan = Plan::random(&request).unwrap();
+        let plan = request.random_plan().unwrap();
         check_rules(&request, &plan);
         prop_assert!((8..=16).contains(&plan.faults.len()), "{} faults", plan.faults.len());
-        prop_assert!(plan.faults.iter().all(|f| f.planned[1] - f.planned[0] <= 5 * SECOND));
+        prop_assert!(plan.faults.iter().all(|f| f.due()[1] - f.due()[0] <= 5 * SECOND));
         prop_assert!(calm(&plan).iter().filter(|gap| **gap >= MIN_WINDOW).count() >= 3, "{:?}", calm(&plan));
         prop_assert!(leader_partition_meets_jump(&plan, 3));
         let meets = of(&plan, "kill").into_iter().any(|kill| {
             of(&plan, "pause").into_iter().any(|pause| {
-                overlap(pause, kill) && kill.planned[0] > pause.planned[0] && pause.targets != kill.targets
+                overlap(pause, kill) && kill.due()[0] > pause.due()[0] && pause.targets != kill.targets
             })
         });
         prop_assert!(meets, "no kill during a pause of another node");
@@ -157,7 +159,7 @@ fn over_a_few_plans_every_variant_comes_up() {
     let mut leaders = BTreeSet::new();
     let (mut cut_clients, mut kept_clients) = (0, 0);
     for seed in 0..60 {
-        let plan = Plan::random(&request(seed, &DEFAULT_FAULTS, 5, 27.0)).unwrap();
+        let plan = request(seed, &DEFAULT_FAULTS, 5, 27.0).random_plan().unwrap();
         for fault in plan.faults {
             let shape = fault.detail["shape"].as_str().unwrap().to_owned();
             shapes.entry(fault.fault.clone()).or_default().insert(shape);
@@ -191,11 +193,7 @@ fn recipes_keep_to_the_main_phase_and_to_what_there_is() {
             let [start, end] = request.window;
             assert!(plan.faults.len() > 1, "{}", recipe.name);
             for (id, fault) in plan.faults.iter().enumerate() {
-                assert!(
-                    fault.planned[0] >= start
-                        && fault.planned[0] < fault.planned[1]
-                        && fault.planned[1] <= end
-                );
+                assert!(fault.due()[0] >= start && fault.due()[0] < fault.due()[1] && fault.due()[1] <= end);
                 assert!(
                     recipe.faults.contains(&&*fault.fault),
                     "{} does not tell of {}",
@@ -218,19 +216,19 @@ fn recipes_keep_to_the_main_phase_and_to_what_there_is() {
 fn nodes_of_one_zone_are_lost_together() {
     let zones = [["n1", "n2"], ["n3", "n4"]].map(|zone| zone.map(str::to_owned).to_vec());
     let request = PlanRequest { zones: zones.to_vec(), ..request(1, &["kill", "partition"], 4, 60.0) };
-    let faults = Plan::random(&request).unwrap().faults;
+    let faults = request.random_plan().unwrap().faults;
     for kind in ["kill", "partition"] {
         let whole = faults.iter().find(|f| f.fault == kind && f.detail["shape"] == "zone").unwrap();
         assert!(zones.contains(&whole.targets), "{whole:?}");
     }
     let few = PlanRequest { can: Capabilities { most_away: 1, ..request.can }, ..request };
-    assert!(Plan::random(&few).unwrap().faults.iter().all(|f| f.fault != "kill" || f.targets.len() <= 1));
+    assert!(few.random_plan().unwrap().faults.iter().all(|f| f.fault != "kill" || f.targets.len() <= 1));
 }
 
 #[test]
 fn kills_alone_soon_kill_everything_at_once() {
     for seed in 0..200 {
-        let plan = Plan::random(&request(seed, &["kill"], 3, 27.0)).unwrap();
+        let plan = request(seed, &["kill"], 3, 27.0).random_plan().unwrap();
         let first_two = plan.faults.iter().take(2).collect::<Vec<_>>();
         assert!(first_two.iter().any(|f| f.detail["shape"] == "all"), "seed {seed}");
         assert!(calm(&plan).iter().all(|gap| *gap >= MIN_WINDOW), "seed {seed}");
@@ -241,7 +239,7 @@ fn kills_alone_soon_kill_everything_at_once() {
 fn without_links_between_nodes_partitions_cut_clients() {
     let mut request = request(1, &["partition", "delay"], 2, 20.0);
     request.can = Capabilities { roles: false, peer_links: false, most_away: usize::MAX };
-    for fault in Plan::random(&request).unwrap().faults {
+    for fault in request.random_plan().unwrap().faults {
         let field = if fault.fault == "delay" { "links" } else { "grudge" };
         let grudge: Grudge = serde_json::from_value(fault.detail[field].clone()).unwrap();
         for (to, froms) in grudge {
@@ -273,7 +271,7 @@ fn without_links_between_nodes_recipes_cut_clients() {
 
 #[test]
 fn what_cannot_be_planned_is_refused_in_words() {
-    let refuse = |request: &PlanRequest| Plan::random(request).unwrap_err().to_string();
+    let refuse = |request: &PlanRequest| request.random_plan().unwrap_err().to_string();
     assert_eq!(
         refuse(&request(1, &DEFAULT_FAULTS, 3, 3.0)),
         "the main phase of 3.0 s is too short for the faults partition, kill, pause, clock: they need at \
@@ -288,7 +286,7 @@ fn what_cannot_be_planned_is_refused_in_words() {
     let mut covers_all = request(1, &["kill"], 3, 30.0);
     covers_all.cover = 0.95;
     assert!(refuse(&covers_all).contains("0.95"));
-    assert!(Plan::random(&request(1, &[], 0, 30.0)).unwrap().faults.is_empty());
+    assert!(request(1, &[], 0, 30.0).random_plan().unwrap().faults.is_empty());
 }
 
 #[test]
@@ -306,10 +304,10 @@ fn overlapping_faults_stay_within_the_limit_of_nodes() {
     for seed in 0..200 {
         let mut request = request(seed, &["kill", "pause", "restart", "shutdown"], 5, 10.0 + seed as f64);
         request.can.most_away = 1 + seed as usize % 2;
-        let faults = Plan::random(&request).unwrap().faults;
+        let faults = request.random_plan().unwrap().faults;
 
-        for now in faults.iter().map(|fault| fault.planned[0]) {
-            let active = faults.iter().filter(|fault| (fault.planned[0]..fault.planned[1]).contains(&now));
+        for now in faults.iter().map(|fault| fault.due()[0]) {
+            let active = faults.iter().filter(|fault| (fault.due()[0]..fault.due()[1]).contains(&now));
             let leaders = active.clone().filter(|fault| fault.targets.is_empty()).count();
             let named: BTreeSet<_> = active.flat_map(|fault| &fault.targets).collect();
             assert!(leaders + named.len() <= request.can.most_away, "seed {seed}");

@@ -15,10 +15,11 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use growler_nemesis::clock::process::{ProcessClocks, probe};
 use growler_nemesis::cluster::{ClockSetting, Clocks, Cluster, ProcessState, Processes};
-use growler_nemesis::plan::Outcome;
+use growler_nemesis::fault;
+use growler_nemesis::planner::{Capabilities, PlanRequest};
 use growler_nemesis::process::{LocalProcesses, NodeCommand};
 use growler_nemesis::run::Nemesis;
-use growler_nemesis::{Capabilities, Plan, PlanRequest, PlannedFault, fault};
+use growler_plan::{FaultEntry, FaultOutcome, Plan};
 use nix::sys::ptrace;
 use nix::unistd::Pid;
 use serde_json::json;
@@ -322,8 +323,12 @@ async fn a_strobe_alternates_until_the_heal() {
     let (nodes, offset) = (Arc::new(nodes), -900 * SECOND);
     nodes.next("n1").await;
     let detail = json!({ "strobes": { "n1": { "offset_ns": offset, "period_ms": 20 } } });
-    let strobe =
-        PlannedFault { fault: "clock".to_owned(), detail, planned: [0, u64::MAX], ..PlannedFault::default() };
+    let strobe = FaultEntry {
+        fault: "clock".to_owned(),
+        detail,
+        planned: Some([0, u64::MAX]),
+        ..FaultEntry::default()
+    };
     let begun = Instant::now();
     let clock = Arc::new(move || begun.elapsed().as_nanos() as u64);
     let nemesis =
@@ -340,7 +345,7 @@ async fn a_strobe_alternates_until_the_heal() {
     let strobe = &report.plan.faults[0];
     assert_eq!(
         (strobe.outcome, &strobe.targets[..]),
-        (Some(Outcome::Installed), &["n1".to_owned()][..]),
+        (Some(FaultOutcome::Installed), &["n1".to_owned()][..]),
         "{strobe:?}"
     );
     let expected =
@@ -364,10 +369,10 @@ fn some_random_clock_faults_strobe_and_bad_strobes_are_refused() {
         custom: Vec::new(),
         zones: Vec::new(),
     };
-    let faults = Plan::random(&request).unwrap().faults;
+    let faults = request.random_plan().unwrap().faults;
     let strobing = faults.iter().filter(|fault| fault.detail["strobes"].is_object()).count();
     assert!((faults.len() / 8..faults.len() / 2).contains(&strobing), "{strobing} of {}", faults.len());
     for detail in [json!({}), json!({ "strobes": { "n1": { "offset_ns": 1, "period_ms": 0 } } })] {
-        assert!(fault::build(0, &PlannedFault { detail, ..faults[0].clone() }).is_err());
+        assert!(fault::build(0, &FaultEntry { detail, ..faults[0].clone() }).is_err());
     }
 }

@@ -10,9 +10,10 @@ use std::process::{Command, Stdio};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use growler_nemesis::cluster::{CLIENTS, ProcessState, Processes};
-use growler_nemesis::network::{Link, ProxyNetwork};
-use growler_nemesis::process::{LocalProcesses, NodeCommand, start_sparing_restarts};
+use growler_nemesis::cluster::{ProcessState, Processes};
+use growler_nemesis::network::proxy::{Link, ProxyNetwork};
+use growler_nemesis::process::{LocalProcesses, NodeCommand};
+use growler_plan::CLIENTS;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use parking_lot::Mutex;
@@ -188,7 +189,7 @@ async fn a_slow_restart_is_reported_and_left_running() {
     // A concurrent fork may hold a copy of the socket.
     until("the port is closed", || std::net::TcpStream::connect(address).is_err()).await;
 
-    assert!(start_sparing_restarts(&nodes, "n1").await.unwrap_err().timed_out);
+    assert!(nodes.start_sparing_restarts("n1").await.unwrap_err().timed_out);
     let slow = nodes.pid("n1").unwrap();
 
     let _listener = TcpListener::bind(address).unwrap();

@@ -6,8 +6,9 @@ use std::net::SocketAddr;
 use std::os::fd::AsRawFd;
 use std::time::Duration;
 
-use growler_nemesis::cluster::{CLIENTS, Flaw, Network};
-use growler_nemesis::network::{Link, ProxyNetwork};
+use growler_nemesis::cluster::{Flaw, Network};
+use growler_nemesis::network::proxy::{Link, ProxyNetwork};
+use growler_plan::CLIENTS;
 use nix::sys::socket::{Shutdown, shutdown};
 use tokio::io::AsyncWriteExt;
 use tokio::net::{TcpListener, TcpStream};

@@ -6,12 +6,13 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use futures_util::future::join_all;
 use growler_nemesis::cluster::{
-    Clocks, Cluster, ClusterError, Disks, Flaw, Grudge, Impairments, Membership, Network, NodeName,
-    Processes, Requests, Roles,
+    Clocks, Cluster, ClusterError, Disks, Flaw, Impairments, Membership, Network, Processes, Requests, Roles,
 };
-use growler_nemesis::fault::{build, faults};
+use growler_nemesis::fault::registry::{build, faults};
+use growler_nemesis::planner::{Capabilities, PlanRequest};
+use growler_nemesis::roster::Roster;
 use growler_nemesis::stage::Stage;
-use growler_nemesis::{Capabilities, Plan, PlanRequest, PlannedFault};
+use growler_plan::{FaultEntry, Grudge, NodeName, Plan};
 use parking_lot::Mutex;
 use serde_json::json;
 
@@ -154,7 +155,7 @@ impl Membership for Capable {
     }
 }
 
-fn cluster_for(planned: &PlannedFault) -> Arc<Capable> {
+fn cluster_for(planned: &FaultEntry) -> Arc<Capable> {
     let spares =
         if planned.detail["change"] == "join" { vec!["n2".to_owned(), "n3".to_owned()] } else { Vec::new() };
     Arc::new(Capable {
@@ -166,8 +167,8 @@ fn cluster_for(planned: &PlannedFault) -> Arc<Capable> {
 }
 
 /// Plan entries of this kind, with various targets.
-fn entries(kind: &str) -> Vec<PlannedFault> {
-    let entry = |detail| PlannedFault { fault: kind.to_owned(), detail, ..PlannedFault::default() };
+fn entries(kind: &str) -> Vec<FaultEntry> {
+    let entry = |detail| FaultEntry { fault: kind.to_owned(), detail, ..FaultEntry::default() };
     if matches!(kind, "membership" | "replace") {
         let changes = if kind == "replace" { &[None][..] } else { &[Some("join"), Some("leave")] };
         let picks = changes
@@ -187,15 +188,15 @@ fn entries(kind: &str) -> Vec<PlannedFault> {
             custom: Vec::new(),
             zones: Vec::new(),
         };
-        Plan::random(&request).unwrap().faults
+        request.random_plan().unwrap().faults
     };
     (0..6).flat_map(plan).collect()
 }
 
 /// Injects the fault, compares its targets with what it did, and returns them.
-async fn check(planned: PlannedFault) -> BTreeSet<NodeName> {
+async fn check(planned: FaultEntry) -> BTreeSet<NodeName> {
     let cluster = cluster_for(&planned);
-    let stage = Stage::new(cluster.clone(), clock());
+    let stage = Stage::new(cluster.clone(), Roster::of(&*cluster), clock());
     let (_, mut fault) = build(0, &planned).unwrap();
     fault.admit(&stage).await.unwrap();
     let recorded = BTreeSet::from_iter(fault.inject(&stage).await.unwrap().targets);
@@ -226,11 +227,8 @@ async fn every_fault_hits_the_nodes_that_it_records() {
     });
     join_all(checks).await;
     // A random plan upgrades all nodes.
-    let upgrade = PlannedFault {
-        fault: "upgrade".to_owned(),
-        targets: vec!["n2".to_owned()],
-        ..PlannedFault::default()
-    };
+    let upgrade =
+        FaultEntry { fault: "upgrade".to_owned(), targets: vec!["n2".to_owned()], ..FaultEntry::default() };
     assert_eq!(Vec::from_iter(check(upgrade).await), ["n2"]);
 }
 
@@ -250,8 +248,7 @@ async fn a_fault_on_links_corrects_targets_that_it_does_not_hit() {
         for (links, written, hit) in cases {
             let detail = json!({ "grudge": links, "links": links, "delay_ms": 5, "flaw": "reset" });
             let targets = written.iter().map(ToString::to_string).collect();
-            let planned =
-                PlannedFault { fault: fault.to_owned(), targets, detail, ..PlannedFault::default() };
+            let planned = FaultEntry { fault: fault.to_owned(), targets, detail, ..FaultEntry::default() };
             assert_eq!(Vec::from_iter(check(planned).await), hit, "{fault} {links} {written:?}");
         }
     }
@@ -260,6 +257,6 @@ async fn a_fault_on_links_corrects_targets_that_it_does_not_hit() {
 #[tokio::test]
 async fn a_request_fault_without_targets_hits_every_node() {
     let detail = json!({ "mishaps": ["error"], "every": 1 });
-    let planned = PlannedFault { fault: "request".to_owned(), detail, ..PlannedFault::default() };
+    let planned = FaultEntry { fault: "request".to_owned(), detail, ..FaultEntry::default() };
     assert_eq!(Vec::from_iter(check(planned).await), ["n1", "n2", "n3"]);
 }

@@ -18,7 +18,7 @@
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 //!
-//! A run directory ([`run`]) holds the [`history`], the test's description ([`test_file`]), its faults ([`plan`]) and its
+//! A run directory ([`run`]) holds the [`history`], the test's description ([`test_file`]), its faults ([`growler_plan`]) and its
 //! [`verdict`]. The figures ([`performance`], [`objective`]) and the reports (HTML: [`report`], [`junit`], Markdown:
 //! [`summary`]) are derived from its files. [`formats`] converts other tools' histories, and [`suite`], [`audit`] and
 //! [`comparison`] cover several runs.
@@ -37,7 +37,6 @@ pub mod formats;
 pub mod history;
 pub mod locate;
 mod narrative;
-pub mod plan;
 mod render;
 pub mod report;
 pub mod repro;
@@ -49,6 +48,8 @@ pub mod text;
 pub mod verdict;
 
 pub use analysis::{availability, objective, performance};
+#[allow(deprecated)]
+pub use compat::operations;
 pub use files::contents::{RecordedRun, ReportError};
 pub use files::run::RunFolder;
 pub use files::test_file::TestFile;
@@ -57,6 +58,3 @@ pub use history::{Recorder, read_history};
 pub use render::{junit, show};
 pub use text::{secrets, visible};
 pub use verdict::{Judgement, Results, Verdict, judge};
-
-#[allow(deprecated)]
-pub use compat::operations;

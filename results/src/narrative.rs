@@ -15,9 +15,9 @@ use growler_checker::dynamodb::restore::{BACKUP, RESTORE, Request, Source};
 use growler_checker::history::payload::CustomCall;
 use growler_checker::history::{Event, INDEX_READ, Operation, Outcome, POLL, REPLICA_READ};
 use growler_checker::verdict::Anomaly;
+use growler_plan::{FaultEntry, Plan};
 use serde_json::Value;
 
-use crate::plan::{FaultEntry, PlanFile};
 use crate::text::proof::shown_proof;
 use crate::text::words::{LABEL_CHARS_MAX, clip, clipped, counted_up, duration, join_and, seconds};
 
@@ -54,7 +54,7 @@ pub(crate) struct Step<'a> {
 pub(crate) fn tell<'a>(
     anomaly: &Anomaly,
     operations: &[Operation<'a>],
-    plan: Option<&'a PlanFile>,
+    plan: Option<&'a Plan>,
     run_end_ns: u64,
 ) -> Option<Story<'a>> {
     let find = |index: &u64| {
@@ -432,7 +432,7 @@ mod tests {
 
     #[test]
     fn a_story_names_the_faults_of_its_time_only() {
-        let plan: PlanFile = serde_json::from_value(json!({"faults": [
+        let plan: Plan = serde_json::from_value(json!({"faults": [
             {"fault": "kill", "targets": ["n1"], "actual": [0, 4], "outcome": "installed"},
             {"fault": "pause", "targets": ["n1", "n2"], "actual": [8, 1_500_000_000], "outcome": "installed"},
             {"fault": "clock", "planned": [5, 9], "outcome": "skipped"},

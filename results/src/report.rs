@@ -47,7 +47,8 @@ use crate::files::contents::{Abridged, Contents, FaultSource, ReportError, open_
 use crate::files::recording::{Reading, Recording};
 use crate::files::run::{RunError, RunFolder, replace_file};
 use crate::files::test_file::Timings;
-use crate::summary::{self, data::Summary};
+use crate::summary::data::Summary;
+use crate::summary::{self};
 use crate::text::escape;
 use crate::text::visible::visible;
 use crate::text::words::{seconds, sentence_case};
@@ -196,7 +197,7 @@ fn render(
 ) -> Result<String, ReportError> {
     let axis = axis::Axis::new(contents.end_ns());
 
-    let no_plan = crate::plan::PlanFile::default();
+    let no_plan = growler_plan::Plan::default();
     let no_timings = Timings::default();
     let timings = contents.test.as_ref().map_or(&no_timings, |test| &test.timings);
     let disturbed = disturbances(contents.plan.as_ref().unwrap_or(&no_plan), timings, axis.run_ns);

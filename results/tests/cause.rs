@@ -3,7 +3,7 @@
 use std::fs;
 use std::os::unix::fs::{FileExt, symlink};
 
-use growler_results::plan::PlanFile;
+use growler_plan::Plan;
 use growler_results::repro::Repro;
 use growler_results::verdict::{Crash, Judgement, RecoveryMiss, RunEnd};
 use growler_results::{Results, RunFolder, TestFile, report};
@@ -154,7 +154,7 @@ fn faults_that_do_not_overlap_are_told_in_sequence() {
     let (_out, run) = stale_read();
     assert_in_order(&page(&run), &["During partition n1 and kill n2"]);
 
-    let mut plan: PlanFile = run.read_json(&run.plan_json()).unwrap().unwrap();
+    let mut plan: Plan = run.read_json(&run.plan_json()).unwrap().unwrap();
     plan.faults[0].actual = Some((3_000 * MS, Some(5_650 * MS)));
     plan.faults[1].actual = Some((5_700 * MS, Some(8_000 * MS)));
     run.write_json(&run.plan_json(), &plan).unwrap();

@@ -2,8 +2,8 @@
 
 use growler_checker::anomaly::admits;
 use growler_checker::history::{Event, EventType, Number, Process, pair};
+use growler_plan::Plan;
 use growler_results::objective::Assessment;
-use growler_results::plan::PlanFile;
 use growler_results::verdict::{FaultCoverage, OpCounts, RunEnd};
 use growler_results::{Judgement, Results, TestFile, Verdict};
 use serde_json::{Value, json};
@@ -14,7 +14,7 @@ const MS: u64 = 1_000_000;
 #[derive(Default)]
 struct Run {
     settings: Value,
-    plan: Option<PlanFile>,
+    plan: Option<Plan>,
     end: RunEnd,
     are_failures_indeterminate: bool,
 }

@@ -3,9 +3,9 @@
 use growler_checker::anomaly::admits;
 use growler_checker::history::{Event, EventType, Number, Process, pair};
 use growler_checker::verdict::CheckResult;
+use growler_plan::Plan;
 use growler_results::objective::{Assessment, Objective, Status};
 use growler_results::performance::{Performance, measure, slices};
-use growler_results::plan::PlanFile;
 use growler_results::verdict::{OpCounts, RunEnd};
 use growler_results::{Judgement, Results, RunFolder, TestFile, Verdict, junit};
 use rand::rngs::ChaCha8Rng;
@@ -103,7 +103,7 @@ fn random_requests(rng: &mut ChaCha8Rng) -> Vec<Request> {
 
 #[test]
 fn figures_agree_with_a_naive_computation() {
-    let plan: PlanFile = serde_json::from_value(json!({"faults": [
+    let plan: Plan = serde_json::from_value(json!({"faults": [
         {"fault": "kill", "actual": [3_000 * MS, 4_000 * MS], "outcome": "installed"},
         {"fault": "pause", "actual": [10_000 * MS, 11_500 * MS], "outcome": "installed"},
     ]}))

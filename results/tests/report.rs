@@ -10,7 +10,7 @@ use std::path::Path;
 use growler_checker::history::{Event, EventType, Process};
 use growler_checker::sensitivity::Sensitivity;
 use growler_checker::verdict::Anomaly;
-use growler_results::plan::PlanFile;
+use growler_plan::Plan;
 use growler_results::{Results, RunFolder, TestFile, junit, report, summary};
 use serde_json::{Value, json};
 
@@ -180,7 +180,7 @@ fn hostile(out: &Path) -> RunFolder {
     test.timings.phases[0].name = EVIL.to_owned();
     test.timings.recoveries[0].per[0].node = EVIL.to_owned();
     run.write_json(&run.test_json(), &test).unwrap();
-    let mut plan: PlanFile = run.read_json(&run.plan_json()).unwrap().unwrap();
+    let mut plan: Plan = run.read_json(&run.plan_json()).unwrap().unwrap();
     for fault in &mut plan.faults {
         fault.fault = EVIL.to_owned();
         fault.targets = vec![EVIL.to_owned()];

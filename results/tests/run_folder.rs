@@ -4,7 +4,7 @@ use std::fs;
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 
-use growler_results::plan::PlanFile;
+use growler_plan::Plan;
 use growler_results::run::{RunError, RunFolder};
 use growler_results::verdict::Verdict;
 use jiff::Timestamp;
@@ -128,8 +128,8 @@ fn json_files_are_replaced_whole_and_read_back() {
     let out = tempfile::tempdir().unwrap();
     let run = RunFolder::create(out.path(), "t", moment("2026-11-21T03:04:05Z")).unwrap();
     let path = run.plan_json();
-    let plan = |seed| PlanFile { seed, ..PlanFile::default() };
-    assert_eq!(run.read_json::<PlanFile>(&path).unwrap(), None);
+    let plan = |seed| Plan { seed, ..Plan::default() };
+    assert_eq!(run.read_json::<Plan>(&path).unwrap(), None);
     run.write_json(&path, &plan(1)).unwrap();
     run.write_json(&path, &plan(2)).unwrap();
     assert_eq!(run.read_json(&path).unwrap(), Some(plan(2)));
@@ -149,7 +149,7 @@ fn files_of_older_growlers_are_read_and_those_of_newer_ones_refused() {
     let run = RunFolder::create(out.path(), "t", moment("2026-11-21T03:04:05Z")).unwrap();
     let read = |text: &str| {
         fs::write(run.plan_json(), text).unwrap();
-        run.read_json::<PlanFile>(&run.plan_json())
+        run.read_json::<Plan>(&run.plan_json())
     };
     for older in [r#"{"seed": 7}"#, r#"{"schema": 1, "seed": 7, "news": true}"#] {
         assert_eq!(read(older).unwrap().unwrap().seed, 7, "{older}");

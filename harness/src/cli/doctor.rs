@@ -113,7 +113,7 @@ impl DoctorCommand {
             true => file.is_ours(),
             false => self.faults.iter().any(|named| named == kind),
         };
-        growler_nemesis::faults().iter().map(|kind| kind.name).filter(is_chosen).collect()
+        growler_nemesis::fault::registry::faults().iter().map(|kind| kind.name).filter(is_chosen).collect()
     }
 
     pub(crate) fn run(self) -> Result<Verdict, CommandError> {

@@ -85,8 +85,8 @@ fn case_lines(id: &str) -> Vec<String> {
 fn rows(what: What) -> serde_json::Result<Vec<Value>> {
     let value = match what {
         What::Workloads => workloads()?,
-        What::Faults => serde_json::to_value(growler_nemesis::faults())?,
-        What::Recipes => serde_json::to_value(growler_nemesis::recipes())?,
+        What::Faults => serde_json::to_value(growler_nemesis::fault::registry::faults())?,
+        What::Recipes => serde_json::to_value(growler_nemesis::planner::recipes::recipes())?,
         What::Models => serde_json::to_value(growler_checker::model::catalogue())?,
         What::Promises => promises()?,
         What::Anomalies => serde_json::to_value(growler_checker::anomaly::catalogue())?,

@@ -11,9 +11,9 @@
 use std::time::Duration;
 
 use anyhow::anyhow;
-use growler_nemesis::Plan;
 use growler_nemesis::fault::properties::Property;
 use growler_nemesis::stage::Capability;
+use growler_plan::Plan;
 use growler_store::node::besides_clients;
 use growler_workloads::probe::KEYS_TRIED;
 use nix::sys::resource::{Resource, getrlimit, setrlimit};
@@ -186,7 +186,7 @@ fn total(parts: &[(String, u64)]) -> u64 {
 /// The duration of the longest planned fault that keeps connections half-open, or zero if there is none.
 fn longest_hold(plan: &Plan) -> Duration {
     let holds = plan.faults.iter().filter(|fault| Property::HoldsConnections.holds_for(&fault.fault));
-    Duration::from_nanos(holds.map(|f| f.planned[1].saturating_sub(f.planned[0])).max().unwrap_or_default())
+    Duration::from_nanos(holds.map(|f| f.due()[1].saturating_sub(f.due()[0])).max().unwrap_or_default())
 }
 
 #[cfg(test)]

@@ -267,7 +267,7 @@ fn faults(spec: &TestSpec) -> Result<Vec<String>, CommandError> {
     let mut schedule = Vec::new();
     let mut kinds: BTreeMap<String, (usize, f64)> = BTreeMap::new();
     for fault in &plan.faults {
-        let [from, to] = fault.planned.map(|ns| ns as f64 / 1e9);
+        let [from, to] = fault.due().map(|ns| ns as f64 / 1e9);
         let of = if fault.targets.is_empty() { "" } else { " of " };
         schedule.push(format!("  {}{of}{}, {from:.1} s to {to:.1} s", fault.fault, fault.targets.join(", ")));
         let (count, seconds) = kinds.entry(fault.fault.clone()).or_default();

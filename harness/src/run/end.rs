@@ -420,13 +420,7 @@ mod tests {
     }
 
     #[test]
-    fn results_know_the_nemesis_words_for_a_fault_that_was_not_reached() {
-        assert_eq!(growler_results::plan::NOT_REACHED, growler_nemesis::NOT_REACHED);
-    }
-
-    #[test]
-    fn results_know_the_words_for_a_mark_and_for_an_only_partition() {
-        assert_eq!(growler_results::plan::TOLD, growler_nemesis::TOLD);
+    fn results_know_the_word_for_an_only_partition() {
         assert_eq!(growler_results::verdict::WHOLE, growler_workloads::probe::WHOLE);
     }
 }

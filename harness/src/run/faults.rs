@@ -15,9 +15,9 @@ use std::time::Duration;
 
 use growler_nemesis::agent::plans::fit_to_agents;
 use growler_nemesis::cluster::Cluster;
-use growler_nemesis::fault::facts::FaultFacts;
 use growler_nemesis::fault::properties::Property;
-use growler_nemesis::{Capability, Plan, PlannedFault};
+use growler_nemesis::stage::Capability;
+use growler_plan::{FaultEntry, Plan};
 use rand::SeedableRng;
 use rand::rngs::ChaCha8Rng;
 use rand::seq::IndexedRandom;
@@ -108,7 +108,7 @@ pub(crate) fn plan_for(
         if let Some(origin) = spec.faults.main_start_ns {
             // Set-up takes a different time in every run.
             let moved = |at: u64| at.saturating_sub(origin).saturating_add(main_start_ns);
-            plan.faults.iter_mut().for_each(|fault| fault.planned = fault.planned.map(moved));
+            plan.faults.iter_mut().for_each(|fault| fault.planned = Some(fault.due().map(moved)));
         }
         return Ok(plan);
     }
@@ -144,10 +144,10 @@ impl ClusterFit {
 
     /// Draws a target for a custom fault that has none and whose commands name a node. If growler's agents inject the faults,
     /// removes the parts of `fault` that they cannot inject. Does nothing without a cluster file.
-    fn apply(&mut self, fault: &mut PlannedFault) {
+    fn apply(&mut self, fault: &mut FaultEntry) {
         let Some(file) = self.target.cluster() else { return };
 
-        let is_per_node = FaultFacts::of(fault).variant.is_some_and(|name| file.has_per_node_fault(&name));
+        let is_per_node = fault.facts().variant.is_some_and(|name| file.has_per_node_fault(&name));
         if needs(&fault.fault).contains(&Capability::Custom) && is_per_node && fault.targets.is_empty() {
             let founders: Vec<_> = file.nodes.iter().filter(|(_, node)| !node.is_spare).collect();
             fault.targets.extend(founders.choose(&mut self.rng).map(|(name, _)| (*name).clone()));
@@ -162,17 +162,17 @@ impl ClusterFit {
 fn draw(spec: &TestSpec, cluster: Option<&dyn Cluster>, main_start_ns: u64) -> anyhow::Result<Plan> {
     let spares = cluster.map(Cluster::spares).unwrap_or_default();
     let mut request = spec.plan_request(&spares, Duration::from_nanos(main_start_ns));
-    if spec.faults.scenarios.is_some() && spec.target.cluster().is_some() && Plan::random(&request).is_err() {
+    if spec.faults.scenarios.is_some() && spec.target.cluster().is_some() && request.random_plan().is_err() {
         request.min_window_ns = request.min_window_ns.min(nanoseconds(SHORTEST_STEP));
     }
 
     if let Some(cluster) = cluster.filter(|_| Property::UsesSpares.holds_for_any(&request.kinds)) {
-        return Ok(Plan::random_for(&request, cluster)?);
+        return Ok(request.random_plan_for(cluster)?);
     }
     Ok(match (spec.faults.recipe, &spec.target) {
         (Some(recipe), _) => recipe.plan(&request)?,
         // A cluster file's fault windows are long, so a run has few faults.
-        (None, Target::Cluster(_)) => Plan::random(&request)?.with_leader_pauses(&request),
-        (None, _) => Plan::random(&request)?,
+        (None, Target::Cluster(_)) => request.with_leader_pauses(request.random_plan()?),
+        (None, _) => request.random_plan()?,
     })
 }

@@ -38,7 +38,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use growler_checker::history::{Event, EventType, Name, Number};
-use growler_nemesis::run::Outage;
+use growler_nemesis::fault::outage::Outage;
 use growler_nemesis::scenario::messages::Served;
 use growler_nemesis::stage::FaultId;
 use growler_results::history::Recorder;

@@ -339,7 +339,7 @@ impl Run {
     /// If the run has faults that change the placement, waits until it has settled or its deadline passes, and records it. Also
     /// warns of unfinished membership changes.
     async fn await_placement(&mut self, scene: &Scene<'_>) {
-        use growler_nemesis::Standing::{Joining, Leaving};
+        use growler_nemesis::roster::Standing::{Joining, Leaving};
         let (cluster, roster) = (scene.system.cluster(), &scene.probes.roster);
         if !Property::ChangesPlacement.holds_for_any(&self.spec.faults.kinds) {
             return;

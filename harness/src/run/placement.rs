@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use growler_clock::Moment;
 use growler_nemesis::cluster::{Cluster, Placement};
-use growler_nemesis::{Roster, Standing};
+use growler_nemesis::roster::{Roster, Standing};
 use growler_results::verdict::{CellPlacement, FinalPlacement, PartitionPlacement};
 use tokio::time::sleep;
 

@@ -4,9 +4,8 @@
 //! happened to its nodes.
 
 use growler_checker::finding::{Note, NoteKind};
-use growler_nemesis::Plan;
 use growler_nemesis::fault::disk::power_loss::discarded_anything;
-use growler_nemesis::fault::facts::FaultFacts;
+use growler_plan::{FaultEntry, Plan};
 use growler_results::analysis::finding_context::undone_before_outage;
 use growler_results::verdict::node_events::{NodeEvent, Time};
 use growler_results::verdict::nodes::NodeVerdict;
@@ -48,7 +47,6 @@ pub(super) fn before_outage(plan: &Plan, log: &[NodeEvent], nodes: &NodeVerdict)
 
 /// When the last fault that killed this node, or discarded changes on its disk, was healed.
 fn last_heal(plan: &Plan, node: &str) -> Option<Time> {
-    let has_hit = |facts: FaultFacts| facts.killed.contains(node) || facts.undone.contains(node);
-    let kills = plan.faults.iter().filter(|fault| has_hit(FaultFacts::of(fault)));
-    kills.filter_map(|fault| fault.actual).map(|[_, healed]| Time::from_ns(healed)).max()
+    let kills = plan.faults.iter().filter(|fault| fault.facts().has_crashed(node));
+    kills.filter_map(FaultEntry::completed).map(|[_, healed]| Time::from_ns(healed)).max()
 }

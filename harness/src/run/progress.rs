@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use growler_nemesis::ActiveFault;
+use growler_nemesis::run::ActiveFault;
 use growler_nemesis::scenario::messages::ScenarioProgress;
 use growler_nemesis::stage::Capability;
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};

@@ -3,15 +3,13 @@
 use std::collections::BTreeSet;
 
 use growler_checker::collections::collect_tree::CollectTree;
-use growler_nemesis::PlannedFault;
-use growler_nemesis::cluster::CLIENTS;
-use growler_nemesis::fault::facts::FaultFacts;
 use growler_nemesis::stage::Capability;
+use growler_plan::{CLIENTS, FaultEntry};
 use growler_results::verdict::node_events::Reach;
 
 use crate::spec::{TestSpec, needs};
 
-pub(super) fn of(fault: &PlannedFault, spec: &TestSpec) -> Reach {
+pub(super) fn of(fault: &FaultEntry, spec: &TestSpec) -> Reach {
     let needs = needs(&fault.fault);
     if needs.iter().all(|need| matches!(need, Capability::Requests | Capability::Load)) {
         return Reach::ClientLinks(spec.target.nodes().into_iter().collect_tree());
@@ -24,8 +22,8 @@ pub(super) fn of(fault: &PlannedFault, spec: &TestSpec) -> Reach {
     of_network_fault(fault, has_peer_links)
 }
 
-fn of_network_fault(fault: &PlannedFault, has_peer_links: bool) -> Reach {
-    let links = FaultFacts::of(fault).links.unwrap_or_default();
+fn of_network_fault(fault: &FaultEntry, has_peer_links: bool) -> Reach {
+    let links = fault.facts().links.unwrap_or_default();
 
     let mut nodes: BTreeSet<_> = fault.targets.iter().cloned().collect_tree();
     let mut may_hit_peers = links.is_empty();
@@ -64,7 +62,7 @@ mod tests {
             (json!({"grudge": {"n1": ["clients", "n2"]}}), false, &only_n1),
             (json!({}), true, &Reach::Cluster),
         ] {
-            let fault = PlannedFault { targets: vec!["n1".to_owned()], detail, ..PlannedFault::default() };
+            let fault = FaultEntry { targets: vec!["n1".to_owned()], detail, ..FaultEntry::default() };
             assert_eq!(of_network_fault(&fault, has_peer_links), *reach, "{fault:?}");
         }
     }

@@ -7,9 +7,9 @@ use std::ops::Range;
 use std::time::Duration;
 
 use growler_checker::finding::{Note, NoteKind};
-use growler_nemesis::Plan;
 use growler_nemesis::scenario::scheduler::ScenarioReport;
 use growler_nemesis::scenario::stored_plan::StoredPlan;
+use growler_plan::Plan;
 use growler_results::files::node_records::recoveries;
 use growler_results::files::phase_kind::PhaseKind;
 use growler_results::test_file::TestFile;

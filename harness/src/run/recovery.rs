@@ -18,7 +18,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use growler_nemesis::{ActiveFault, Roster};
+use growler_nemesis::roster::Roster;
+use growler_nemesis::run::ActiveFault;
 use growler_results::verdict::errors::ErrorCounts;
 use growler_results::verdict::node_events::{NodeEvent, Occasion, Period, Probe, ProbeRequest, Round, Time};
 use growler_workloads::probe::Service;
@@ -150,7 +151,8 @@ impl Probes {
         began: Time,
         cut_short: impl Future<Output = ()>,
     ) -> Round {
-        let is_member = |node: &str| self.roster.standing(node) == Some(growler_nemesis::Standing::Member);
+        let is_member =
+            |node: &str| self.roster.standing(node) == Some(growler_nemesis::roster::Standing::Member);
         let avoided = self.driver.avoided();
         let is_avoided = |node: &str| avoided.iter().any(|index| self.nodes[*index] == node);
         let is_probed =

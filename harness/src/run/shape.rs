@@ -3,8 +3,9 @@
 use std::time::Duration;
 
 use growler_checker::anomaly::{STALE_IMAGE, admits};
-use growler_nemesis::Plan;
 use growler_nemesis::fault::properties::Property;
+use growler_nemesis::planner::skew::largest_skew;
+use growler_plan::Plan;
 use growler_workloads::builtin::api::with_cases;
 use growler_workloads::tables::Tables;
 use growler_workloads::workload::shape::with_races;
@@ -57,7 +58,7 @@ pub(super) fn is_remote(spec: &TestSpec) -> bool {
 
 /// How far a point-in-time restore may be off. A server timestamps writes with its own clock, so the planned skew is added.
 fn restore_tolerance(spec: &TestSpec, plan: &Plan) -> Duration {
-    spec.restores.tolerance.saturating_add(plan.largest_skew())
+    spec.restores.tolerance.saturating_add(largest_skew(plan))
 }
 
 /// A note for the user if the workload makes point-in-time restores and the clock faults in `plan` widen how far these may be

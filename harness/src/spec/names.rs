@@ -67,8 +67,12 @@ impl What {
     fn names(self) -> Vec<&'static str> {
         match self {
             Self::Workloads => workloads().map(|known| known.name).collect(),
-            Self::Faults => growler_nemesis::faults().iter().map(|known| known.name).collect(),
-            Self::Recipes => growler_nemesis::recipes().iter().map(|known| known.name).collect(),
+            Self::Faults => {
+                growler_nemesis::fault::registry::faults().iter().map(|known| known.name).collect()
+            }
+            Self::Recipes => {
+                growler_nemesis::planner::recipes::recipes().iter().map(|known| known.name).collect()
+            }
             Self::Models => growler_checker::model::catalogue().iter().map(|known| known.name).collect(),
             Self::Promises => growler_checker::promise::catalogue().iter().map(|known| known.name).collect(),
             Self::Anomalies => growler_checker::anomaly::catalogue().iter().map(|known| known.name).collect(),

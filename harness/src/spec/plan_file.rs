@@ -1,4 +1,4 @@
-//! Reads the file of `--plan`. An unknown field gets only a warning, because the plans of every release must open.
+//! Reads the file of `--plan`. An unknown field gets only a warning, because every stored plan must open.
 //!
 //! A *plan* lists faults with their times, or *scenarios*: sequences of faults that wait for the cluster's reactions.
 
@@ -6,13 +6,13 @@ use std::ops::Range;
 use std::path::Path;
 
 use anyhow::{Context, anyhow, bail};
-use growler_nemesis::fault::facts::FaultFacts;
-use growler_nemesis::fault::process::crash_point::CRASH_POINT;
+use growler_nemesis::fault::disk::corrupt::check_corruption;
 use growler_nemesis::fault::registry::detail_fields;
 use growler_nemesis::run::log_trigger::check_log_trigger;
 use growler_nemesis::scenario::step::Scenario;
 use growler_nemesis::scenario::stored_plan::StoredPlan;
-use growler_nemesis::{Capability, Plan, PlannedFault};
+use growler_nemesis::stage::Capability;
+use growler_plan::{CRASH_POINT, FaultEntry, Plan};
 use growler_results::text::encoding::decode_text;
 use serde::Deserialize;
 use serde_json::Value;
@@ -101,19 +101,19 @@ impl PlanFile {
             faults.iter().try_for_each(|fault| check_fault(fault, kinds, target)).map_err(locate)?;
             all.faults.extend(faults);
         }
-        all.check_corruption(nodes.len()).map_err(|why| anyhow!("--plan: {why}"))
+        check_corruption(&all, nodes.len()).map_err(|why| anyhow!("--plan: {why}"))
     }
 }
 
 /// Rejects a fault that has an invalid log trigger, waits for a disk call without `disks`, or is a custom fault that the cluster
 /// file does not define. A fault whose kind is not in `kinds` always passes.
-fn check_fault(fault: &PlannedFault, kinds: &[String], target: &Target) -> Result<(), String> {
+fn check_fault(fault: &FaultEntry, kinds: &[String], target: &Target) -> Result<(), String> {
     if !kinds.contains(&fault.fault) {
         return Ok(());
     }
     check_log_trigger(&fault.detail, &target.nodes())?;
 
-    let facts = FaultFacts::of(fault);
+    let facts = fault.facts();
     let has_disks = target.cluster().is_some_and(|file| file.uses(Mechanism::Disks));
     if facts.crash.is_some() && !has_disks {
         return Err(format!("`{CRASH_POINT}` needs `{}` in a cluster file", Mechanism::Disks.setting()));
@@ -130,7 +130,7 @@ fn check_fault(fault: &PlannedFault, kinds: &[String], target: &Target) -> Resul
 
 /// Rejects a plan whose latest time is in `WRONG_UNIT_NS`, and so probably not in nanoseconds. `path` is for the message.
 fn check_unit(plan: &Plan, path: &Path) -> anyhow::Result<()> {
-    let last = plan.faults.iter().map(|fault| fault.planned).max_by_key(|[start, end]| *start.max(end));
+    let last = plan.faults.iter().map(FaultEntry::due).max_by_key(|[start, end]| *start.max(end));
     if let Some([start, end]) = last.filter(|[start, end]| WRONG_UNIT_NS.contains(start.max(end))) {
         let [from, to] = [start, end].map(|seconds| seconds * 1_000_000_000);
         bail!(
@@ -181,7 +181,9 @@ fn unknown_fields(object: &Value, known: &[&str], location: &str) -> Vec<String>
 
 #[cfg(test)]
 mod tests {
-    use growler_nemesis::{Capabilities, PlanRequest, faults, recipes};
+    use growler_nemesis::fault::registry::faults;
+    use growler_nemesis::planner::recipes::recipes;
+    use growler_nemesis::planner::{Capabilities, PlanRequest};
     use serde_json::json;
 
     use super::*;
@@ -214,7 +216,7 @@ mod tests {
             };
 
             let of_recipes = recipes().iter().map(|recipe| recipe.plan(&request));
-            for plan in of_recipes.chain([Plan::random(&request)]) {
+            for plan in of_recipes.chain([request.random_plan()]) {
                 assert_eq!(ignored_fields(&json!(plan.unwrap())), [""; 0]);
             }
         }

@@ -16,7 +16,7 @@ use anyhow::{Context, anyhow, bail};
 use growler_checker::model::descriptor::ModelKind;
 use growler_nemesis::cluster::Unavailable;
 use growler_nemesis::fault::properties::{Property, with_implied};
-use growler_nemesis::{Recipe, recipes};
+use growler_nemesis::planner::recipes::{Recipe, recipes};
 use growler_store::node::Style;
 use growler_workloads::workload::Description;
 

@@ -16,12 +16,11 @@ use std::time::Duration;
 
 use anyhow::bail;
 use growler_checker::collections::collect_tree::CollectTree;
-use growler_nemesis::Capabilities;
 use growler_nemesis::fault::properties::Property;
+use growler_nemesis::planner::Capabilities;
 use growler_results::test_file::TestFile;
 use growler_store::bugs::{self, Bug};
 use growler_store::node::{Limits, Style, complete_settings, limits, settings};
-
 use growler_workloads::promises::System;
 use growler_workloads::workload::Description;
 

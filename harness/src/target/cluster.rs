@@ -40,34 +40,26 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
+use agents::Agents;
 use anyhow::Context;
 use async_trait::async_trait;
+use command_runner::CommandRunner;
 use futures_util::future::join_all;
 use growler_checker::collections::collect_tree::CollectTree;
 use growler_nemesis::cluster::lease::NodeLeases;
 use growler_nemesis::cluster::trap::CrashPoints;
 use growler_nemesis::cluster::{
-    CLIENTS, Clocks, Cluster, ClusterError, CustomFaults, Disks, Membership, Network, NodeName, Placements,
-    ProcessState, Processes, Roles, Splits,
+    Clocks, Cluster, ClusterError, CustomFaults, Disks, Membership, Network, Placements, ProcessState,
+    Processes, Roles, Splits,
 };
+use growler_nemesis::network::proxy::ProxyNetwork;
+use growler_nemesis::process::LocalProcesses;
 use growler_nemesis::process::kept_log::kept_log;
-use growler_nemesis::process::own_exits::latest_own_exit;
-use growler_nemesis::{LocalProcesses, ProxyNetwork};
+use growler_plan::{CLIENTS, NodeName};
 use growler_results::files::node_log::last_log_lines;
 use growler_results::text::redaction::known::masked_output;
 use growler_results::verdict::node_events::Action;
 use growler_workloads::dynamodb::Endpoint;
-
-use super::DiskFaults;
-use super::leader_probe::LeaderProbe;
-use super::ports::Ports;
-use super::route::Leader;
-use super::scratch::{Scratch, remove_abandoned_links};
-use super::stack::Stack;
-use crate::mechanism::Mechanism;
-use crate::spec::{ClusterFile, Condition, Lifecycle, Variables};
-use agents::Agents;
-use command_runner::CommandRunner;
 use heal::Heal;
 pub(crate) use health::{HealthProbes, Page};
 use journal::Journal;
@@ -81,6 +73,15 @@ use sandbox::Sandbox;
 pub(crate) use sandbox::enter_namespaces;
 use transport::Shell;
 pub(crate) use trial::Trial;
+
+use super::DiskFaults;
+use super::leader_probe::LeaderProbe;
+use super::ports::Ports;
+use super::route::Leader;
+use super::scratch::{Scratch, remove_abandoned_links};
+use super::stack::Stack;
+use crate::mechanism::Mechanism;
+use crate::spec::{ClusterFile, Condition, Lifecycle, Variables};
 
 /// How long a node may take to say whether it leads.
 const LEADS_WITHIN: Duration = Duration::from_millis(800);
@@ -339,7 +340,7 @@ impl Nodes {
     /// Adds the last log lines to the error of a node that exited during its first start. For an exit after a restart, the crash
     /// report quotes them instead.
     fn with_last_lines(&self, mut error: ClusterError) -> ClusterError {
-        let exit = latest_own_exit(&self.processes, &error.node).zip(self.processes.log(&error.node));
+        let exit = self.processes.latest_own_exit(&error.node).zip(self.processes.log(&error.node));
         let lines = exit.map(|(exit, log)| last_log_lines(&log, exit.log_length)).unwrap_or_default();
         if !lines.is_empty() {
             error.reason += &format!(", which ends with `{}`", lines.join("`, `"));

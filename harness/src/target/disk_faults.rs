@@ -9,7 +9,8 @@ use std::io::{BufRead, BufReader};
 use std::path::PathBuf;
 use std::time::Instant;
 
-use growler_nemesis::cluster::{DiskEvent, NodeName};
+use growler_nemesis::cluster::DiskEvent;
+use growler_plan::NodeName;
 use growler_results::files::node_log::capture_time;
 use growler_results::text::redaction::known::masked_output;
 use growler_results::verdict::node_events::{Action, NodeEvent, Time};

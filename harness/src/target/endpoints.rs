@@ -7,9 +7,10 @@ use std::time::Duration;
 use anyhow::{Context, anyhow};
 use futures_util::future::join_all;
 use growler_clock::{Moment, timeout};
-use growler_nemesis::ProxyNetwork;
-use growler_nemesis::cluster::{CLIENTS, Cluster, Network, NodeName};
+use growler_nemesis::cluster::{Cluster, Network};
+use growler_nemesis::network::proxy::ProxyNetwork;
 use growler_nemesis::network::proxy::upstream::{Upstream, bind_proxies};
+use growler_plan::{CLIENTS, NodeName};
 use growler_workloads::dynamodb::Endpoint;
 use tokio::net::TcpStream;
 

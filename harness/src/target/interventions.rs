@@ -5,7 +5,7 @@
 
 use std::time::Instant;
 
-use growler_nemesis::cluster::NodeName;
+use growler_plan::NodeName;
 use growler_results::verdict::node_events;
 use growler_results::verdict::node_events::{Action, NodeEvent, Period};
 use parking_lot::Mutex;

@@ -7,7 +7,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
-use growler_nemesis::cluster::{Cluster, NodeName, ProcessState};
+use growler_nemesis::cluster::{Cluster, ProcessState};
+use growler_plan::NodeName;
 
 /// The partitions that a node claims to lead, with "" for a system without named partitions. `None` if it did not respond.
 pub(crate) type Claims = Option<Vec<String>>;

@@ -16,10 +16,6 @@ use serde_json::Value;
 mod paths {
     use growler_checker::anomaly::Kind as _;
     use growler_checker::convergence::order::{Order, Rules};
-    use growler_nemesis::FaultDescription;
-    use growler_nemesis::fault::FaultDescription as _;
-    use growler_nemesis::plan::{Capabilities, PlanError, PlanRequest};
-    use growler_nemesis::run::RunClock;
     use growler_results::history::History;
     use growler_results::suite::table::text;
     use growler_store::api::serve_connection;

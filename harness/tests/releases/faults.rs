@@ -3,8 +3,8 @@
 use std::fs;
 use std::path::Path;
 
-use growler_nemesis::Plan;
 use growler_nemesis::scenario::stored_plan::StoredPlan;
+use growler_plan::Plan;
 use serde_json::{Value, json};
 
 use crate::support::fixture::{names_in, releases_with, unpack};
@@ -22,8 +22,7 @@ fn run_of(directory: &Path) -> TestRun {
 /// What a plan asks for. Targets are left out, because a role may fall to another node.
 fn intentions(file: &Path) -> Vec<Value> {
     let plan: Plan = serde_json::from_value(json(file)).unwrap();
-    let intentions =
-        plan.faults.iter().map(|fault| json!([fault.fault, fault.planned[1] - fault.planned[0]]));
+    let intentions = plan.faults.iter().map(|fault| json!([fault.fault, fault.due()[1] - fault.due()[0]]));
 
     intentions.collect()
 }

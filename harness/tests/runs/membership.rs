@@ -7,9 +7,10 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use growler_nemesis::cluster::{Cluster, ClusterError, Membership, NodeName, ProcessState, Processes};
+use growler_nemesis::cluster::{Cluster, ClusterError, Membership, ProcessState, Processes};
 use growler_nemesis::planner::{Capabilities, PlanRequest};
-use growler_nemesis::{Nemesis, NemesisReport, Outcome, Plan};
+use growler_nemesis::run::{Nemesis, NemesisReport};
+use growler_plan::{FaultOutcome, NodeName, Plan};
 use growler_results::verdict::FinalPlacement;
 use parking_lot::Mutex;
 use serde_json::{Value, json};
@@ -103,11 +104,11 @@ async fn a_random_plan_grows_to_seven_and_shrinks_to_four_under_kills() {
         custom: Vec::new(),
         zones: Vec::new(),
     };
-    let report = carry_out(&fake, Plan::random_for(&request, &*fake).unwrap()).await;
+    let report = carry_out(&fake, request.random_plan_for(&*fake).unwrap()).await;
     let changes = report.plan.faults.iter().filter(|fault| fault.fault == "membership");
     let changes: Vec<_> =
         changes.map(|fault| (fault.detail["change"].as_str().unwrap(), fault.outcome)).collect();
-    let (join, leave) = (("join", Some(Outcome::Installed)), ("leave", Some(Outcome::Installed)));
+    let (join, leave) = (("join", Some(FaultOutcome::Installed)), ("leave", Some(FaultOutcome::Installed)));
     assert_eq!(changes, [join, join, join, join, leave, leave, leave]);
     assert_eq!((report.crashed, report.heal_errors), (vec![], vec![]));
     let listed = fake.listed.lock().clone();

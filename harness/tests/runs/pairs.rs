@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use growler_nemesis::faults;
+use growler_nemesis::fault::registry::faults;
 use growler_workloads::workloads;
 use serde_json::Value;
 

@@ -3,8 +3,8 @@
 
 use growler_checker::anomaly::admits;
 use growler_checker::history::{Event, EventType, Number, Process, pair};
+use growler_plan::Plan;
 use growler_results::objective::{Assessment, Objective, Status};
-use growler_results::plan::PlanFile;
 use growler_results::verdict::{Expectations, OpCounts};
 use growler_results::{Judgement, Results, TestFile, Verdict};
 use serde_json::{Value, json};
@@ -81,7 +81,7 @@ impl Simulation {
         self.events.sort_by_key(|event| event.time);
         let events: Vec<_> = (0..).zip(self.events).map(|(index, event)| Event { index, ..event }).collect();
         let test: TestFile = serde_json::from_value(self.test).unwrap();
-        let plan: PlanFile = serde_json::from_value(json!({"faults": self.faults})).unwrap();
+        let plan: Plan = serde_json::from_value(json!({"faults": self.faults})).unwrap();
         let objectives: Vec<Objective> = objectives.iter().map(|text| text.parse().unwrap()).collect();
         let end = test.end.clone().unwrap_or_default();
         let assessment =

@@ -5,6 +5,8 @@
 
 use std::time::{Duration, Instant};
 
+use growler_plan::ExitKind;
+
 use super::companion_log::CompanionLog;
 use super::protocol::{Process, Status};
 use crate::platform::server_watch::ServerEnd;
@@ -25,29 +27,11 @@ pub struct RemoteExit {
     pub returned: Option<Instant>,
 }
 
-/// The circumstances of an exit.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum ExitKind {
-    /// The host stayed up, and this run had started or restarted the node.
-    OfStartedNode,
-    /// The host stayed up, and somebody else had started the node.
-    OfForeignNode,
-    /// A stop had seemed to fail, and may have taken effect late.
-    AfterFailedStop,
-    /// The agent was lost too, as when a host is rebooted.
-    WithAgent,
-    /// No agent can say whether the node runs.
-    Unconfirmed,
-}
-
 impl RemoteExit {
     /// The best estimate of when it happened.
     #[must_use]
     pub fn time(&self) -> Instant {
-        match self.kind {
-            ExitKind::WithAgent | ExitKind::Unconfirmed => self.last_seen,
-            _ => self.noticed,
-        }
+        self.kind.time(self.last_seen, self.noticed)
     }
 
     /// Whether a status of this time leaves it open that the host is being shut down.

@@ -1,14 +1,12 @@
 //! What each kind of fault needs from agents, and which part of a drawn fault they can inject.
 
+use growler_plan::{CLIENTS, FaultEntry, FaultFacts, Grudge, NodeName};
 use serde_json::json;
 
 use super::protocol::Facility;
-use crate::cluster::{CLIENTS, Grudge, NodeName};
-use crate::fault::facts::FaultFacts;
 use crate::fault::kind::{OnLinks, OnProcesses};
 use crate::fault::registry::find;
 use crate::network::grudge::directions;
-use crate::plan::PlannedFault;
 use crate::stage::Capability;
 
 /// The loss of a packet fault that was drawn without any.
@@ -45,9 +43,9 @@ pub fn split_links(links: &Grudge) -> (Grudge, Grudge) {
 }
 
 /// Reduces a drawn fault to what will happen, so that the plan claims no more: agents only drop packets, and proxies see none.
-pub fn fit_to_agents(fault: &mut PlannedFault) {
+pub fn fit_to_agents(fault: &mut FaultEntry) {
     let Some(kind) = find(&fault.fault) else { return };
-    let Some(links) = FaultFacts::of(fault).links else { return };
+    let Some(links) = fault.facts().links else { return };
     let (of_clients, of_peers) = split_links(&links);
 
     match kind.effects.links {
@@ -65,7 +63,7 @@ pub fn fit_to_agents(fault: &mut PlannedFault) {
 }
 
 /// The nodes on whose leases an injected fault depends. A link is cut at its receiving end.
-pub(crate) fn leaseholders(fault: &PlannedFault) -> Vec<NodeName> {
+pub(crate) fn leaseholders(fault: &FaultEntry) -> Vec<NodeName> {
     let facilities = Facility::needed_by(&fault.fault);
     match FaultFacts::of_detail(&fault.detail).links {
         _ if facilities.is_empty() => Vec::new(),
@@ -80,13 +78,8 @@ mod tests {
 
     use super::*;
 
-    fn fault(kind: &str, detail: Value) -> PlannedFault {
-        PlannedFault {
-            fault: kind.to_owned(),
-            targets: vec!["a".to_owned()],
-            detail,
-            ..PlannedFault::default()
-        }
+    fn fault(kind: &str, detail: Value) -> FaultEntry {
+        FaultEntry { fault: kind.to_owned(), targets: vec!["a".to_owned()], detail, ..FaultEntry::default() }
     }
 
     #[test]

@@ -6,10 +6,11 @@ use std::net::{IpAddr, SocketAddr};
 use std::path::PathBuf;
 use std::time::Duration;
 
+use growler_plan::NodeName;
 use serde::{Deserialize, Serialize};
 
 use super::traffic::TrafficReport;
-use crate::cluster::{ClockSetting, NodeName};
+use crate::cluster::ClockSetting;
 use crate::platform::server_watch::{EndCause, ServerEnd};
 
 /// Both sides must have the same. Raise the protocol's number when a message changes.

@@ -12,9 +12,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, SocketAddr};
 use std::time::{Duration, Instant};
 
+use growler_plan::NodeName;
 use serde::{Deserialize, Serialize};
-
-use crate::cluster::NodeName;
 
 /// How far apart a dropped packet and the sightings of its sockets may be.
 const MEMORY: Duration = Duration::from_secs(5);

@@ -31,11 +31,12 @@ use std::path::{Path, PathBuf};
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use async_trait::async_trait;
+use growler_plan::NodeName;
 use nix::time::{ClockId, clock_gettime};
 use parking_lot::Mutex;
 
 use super::WallClockReport;
-use crate::cluster::{ClockSetting, Clocks, ClusterError, NodeName};
+use crate::cluster::{ClockSetting, Clocks, ClusterError};
 
 /// The first word of every page: which file this is, and which version of its format.
 pub const MAGIC: u64 = 0x0001_6b6c_6177_6f72;

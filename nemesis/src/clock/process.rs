@@ -24,13 +24,14 @@ use std::thread::{self, Thread};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use async_trait::async_trait;
+use growler_plan::NodeName;
 use parking_lot::Mutex;
 
 pub use self::probe::probe;
 use self::stub::Skew;
 use self::tree::{ProcessTable, Tree};
 use self::vdso::{Patch, PatchError};
-use crate::cluster::{ClockSetting, Clocks, ClusterError, NodeName, Processes, Unavailable};
+use crate::cluster::{ClockSetting, Clocks, ClusterError, Processes, Unavailable};
 use crate::process::LocalProcesses;
 
 /// Time between passes while a skewed node is down or starting, while one runs, and while none is skewed.

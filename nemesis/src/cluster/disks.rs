@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use async_trait::async_trait;
+use growler_plan::site::DiskCall;
 use serde::{Deserialize, Serialize};
 
 use super::ClusterError;
-use super::site::DiskCall;
 
 /// How a disk misbehaves under a running node. The default is a healthy disk.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]

@@ -2,9 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use growler_plan::NodeName;
 use serde::{Deserialize, Serialize};
-
-use super::NodeName;
 
 /// The impaired directions, as (from, to).
 pub type Impairments = BTreeMap<(NodeName, NodeName), Impairment>;

@@ -6,9 +6,10 @@
 use std::time::Duration;
 
 use async_trait::async_trait;
+use growler_plan::NodeName;
 use serde::{Deserialize, Serialize};
 
-use super::{ClusterError, NodeName};
+use super::ClusterError;
 
 /// Adds and removes nodes. In each call `members` are the other current members; some may be down.
 #[async_trait]

@@ -4,10 +4,9 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use growler_plan::site::{CrashPoint, Moment, Site};
+use growler_plan::undone::Undone;
 use tokio::sync::watch;
-
-use super::site::{CrashPoint, Moment, Site};
-use super::undone::Undone;
 
 /// If the crash has not come by then, the calls go on, as on a slow disk. Whatever delays it may be waiting for the disk.
 const HOLD_MAX: Duration = Duration::from_secs(5);
@@ -126,8 +125,9 @@ impl Trap {
 
 #[cfg(test)]
 mod tests {
+    use growler_plan::site::DiskCall;
+
     use super::*;
-    use crate::cluster::site::DiskCall;
 
     /// Each call is a node's letter and a file's. The trap is at `x`. Returns the calls that are held.
     fn held(moment: Moment, spared: Option<&str>, holds_one_disk: bool, calls: &str) -> String {

@@ -12,6 +12,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use fuser::{FileAttr, FileHandle, FileType, INodeNo};
+use growler_plan::site::DiskCall;
+use growler_plan::undone::Undone;
 use nix::errno::Errno;
 use nix::libc::{
     FALLOC_FL_KEEP_SIZE, FALLOC_FL_PUNCH_HOLE, FALLOC_FL_ZERO_RANGE, O_ACCMODE, O_RDWR, S_IFDIR, S_IFIFO,
@@ -25,9 +27,7 @@ use super::corruption::corrupt;
 use super::journal::SyncScope;
 use super::volume::Volume;
 use crate::cluster::file_patterns::FilePatterns;
-use crate::cluster::site::DiskCall;
 use crate::cluster::trap::Trap;
-use crate::cluster::undone::Undone;
 use crate::cluster::{Corruption, DiskErrors};
 
 /// A node ID has the inode's number in this many bits, and the epoch above them.

@@ -18,9 +18,10 @@
 use std::collections::BTreeSet;
 use std::ffi::OsString;
 
+use growler_plan::site::DiskCall;
+use growler_plan::undone::UndoneChange;
+
 use super::tree::{Entry, Inode, Stamps, Tree};
-use crate::cluster::site::DiskCall;
-use crate::cluster::undone::UndoneChange;
 
 /// A file system that a power loss imitates, with its default options.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

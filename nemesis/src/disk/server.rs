@@ -18,6 +18,7 @@ use fuser::{
     OpenFlags, Owner, RenameFlags, ReplyAttr, ReplyCreate, ReplyData, ReplyDirectory, ReplyEmpty, ReplyEntry,
     ReplyOpen, ReplyStatfs, ReplyWrite, Request, TimeOrNow, WriteFlags,
 };
+use growler_plan::site::DiskCall;
 use nix::libc::{EINVAL, ENOENT, S_IFDIR, S_IFLNK, S_IFMT};
 use parking_lot::Mutex;
 
@@ -27,7 +28,6 @@ use self::replies::{
 use super::device::{Device, OpenSync};
 use super::shared::Shared;
 use super::tree::Inode;
-use crate::cluster::site::DiskCall;
 
 type Listing = Vec<(INodeNo, FileType, OsString)>;
 

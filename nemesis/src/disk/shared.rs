@@ -7,13 +7,13 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use fuser::INodeNo;
+use growler_plan::NodeName;
+use growler_plan::site::{DiskCall, Site};
 use nix::errno::Errno;
 use parking_lot::{Condvar, Mutex};
 
 use super::device::{Device, OpenSync};
 use super::sites::SiteTable;
-use crate::cluster::NodeName;
-use crate::cluster::site::{DiskCall, Site};
 
 /// How often a held call asks its trap again, whose hold also ends with time.
 const LOOK_EVERY: Duration = Duration::from_millis(100);

@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 use std::time::Instant;
 
+use growler_plan::site::{ANY, Site};
 use parking_lot::Mutex;
 
-use crate::cluster::site::{ANY, Site};
 use crate::cluster::trap::SiteUse;
 
 /// Names that are random without looking so must not fill the table. Beyond these limits, a new path counts as `*`.
@@ -58,8 +58,9 @@ fn directory(site: &Site) -> &str {
 
 #[cfg(test)]
 mod tests {
+    use growler_plan::site::DiskCall;
+
     use super::*;
-    use crate::cluster::site::DiskCall;
 
     fn word(number: usize) -> String {
         number.to_string().bytes().map(|digit| char::from(digit - b'0' + b'g')).collect()

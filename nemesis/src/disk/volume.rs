@@ -22,6 +22,8 @@ use std::io;
 use std::ops::Range;
 use std::time::SystemTime;
 
+use growler_plan::site::{DiskCall, masked};
+use growler_plan::undone::UndoneChange;
 use nix::errno::Errno;
 
 use super::backing::{BLOCK, Backing};
@@ -29,8 +31,6 @@ use super::failed_pages::FailedPages;
 use super::journal::{DirtyData, FileSystem, InLog, Journal, Operation, SyncScope};
 use super::tree::{Entry, Inode, Tree};
 use super::undo::{Change, ChangeKind};
-use crate::cluster::site::{DiskCall, masked};
-use crate::cluster::undone::UndoneChange;
 
 /// The memory for undoing changes to files.
 const MAX_UNDO_BYTES: usize = 32 << 20;

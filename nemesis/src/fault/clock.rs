@@ -5,6 +5,7 @@ use std::ops::RangeInclusive;
 
 use async_trait::async_trait;
 use futures_util::future::join_all;
+use growler_plan::{FaultEntry, NodeName};
 use rand::rngs::ChaCha8Rng;
 use rand::seq::IndexedRandom;
 use rand::{RngExt, SeedableRng};
@@ -13,9 +14,8 @@ use serde_json::{Value, json};
 
 use super::kind::{Effects, Evidence, Fault, FaultKind, Injected, OnData, OnLinks, OnProcesses, parse};
 use crate::clock::{MAX_DRIFT_PPM, Strobe};
-use crate::cluster::{ClockSetting, ClusterError, NodeName};
+use crate::cluster::{ClockSetting, ClusterError};
 use crate::draw::{Draw, Drawn};
-use crate::plan::PlannedFault;
 use crate::stage::{Capability, ClockReading, FaultId, Stage};
 
 pub(crate) const KIND: FaultKind = FaultKind {
@@ -78,7 +78,7 @@ pub(crate) struct Clock {
 }
 
 impl Clock {
-    pub(crate) fn new(id: FaultId, planned: &PlannedFault) -> Result<Self, String> {
+    pub(crate) fn new(id: FaultId, planned: &FaultEntry) -> Result<Self, String> {
         let Fields { clocks, strobes } = parse(planned)?;
         if clocks.is_none() && strobes.is_empty() {
             return Err("invalid detail for the clock fault: missing field `clocks` or `strobes`".to_owned());

@@ -4,13 +4,14 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use futures_util::future::join_all;
+use growler_plan::NodeName;
 use rand::seq::IndexedRandom;
 use serde::Deserialize;
 use serde_json::json;
 
 use super::kind::{Effects, Evidence, Fault, FaultKind, Injected, OnData, OnLinks, OnProcesses, parse};
 use super::targets::Selector;
-use crate::cluster::{ClusterError, CustomFaults, NodeName};
+use crate::cluster::{ClusterError, CustomFaults};
 use crate::stage::{Capability, Stage};
 
 pub(crate) const KIND: FaultKind = FaultKind {
@@ -24,7 +25,7 @@ pub(crate) const KIND: FaultKind = FaultKind {
     fields: &[Selector::FIELDS, &["name"]],
     build: |_, planned| {
         let Fields { name } = parse(planned)?;
-        let length = Duration::from_nanos(planned.planned[1].saturating_sub(planned.planned[0]));
+        let length = Duration::from_nanos(planned.due()[1].saturating_sub(planned.due()[0]));
         Ok(Box::new(Custom {
             name,
             length,
@@ -61,7 +62,7 @@ impl Custom {
         if !faults(stage)?.is_per_node(&self.name) {
             return Ok(Injected { targets: Vec::new(), ..planned });
         }
-        // Earlier releases recorded no target, and ran it on the first node.
+        // The plan may name no target. The fault then runs on the first node.
         let mut found = match planned.targets.is_empty() && !self.selector.is_dynamic() {
             true => Injected { targets: stage.roster().serving().into_iter().take(1).collect(), ..planned },
             false => self.selector.find(stage).await?,

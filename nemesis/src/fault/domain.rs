@@ -6,6 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use async_trait::async_trait;
+use growler_plan::{FaultEntry, NodeName};
 use rand::RngExt;
 use serde::Deserialize;
 use serde_json::json;
@@ -18,10 +19,9 @@ use super::kind::{
 use super::network::delay;
 use super::network::partition::Partition;
 use super::process::kill::Kill;
-use crate::cluster::{ClockSetting, Cluster, ClusterError, NodeName};
+use crate::cluster::{ClockSetting, Cluster, ClusterError};
 use crate::draw::{Draw, pick};
 use crate::network::grudge::complete;
-use crate::plan::PlannedFault;
 use crate::stage::{Capability, FaultId, Stage};
 
 pub(crate) const ZONE: FaultKind = FaultKind {
@@ -118,9 +118,9 @@ const CELLS: Level = Level { noun: "cell", labels: |cluster| cluster.cells() };
 const REGIONS: Level = Level { noun: "region", labels: |cluster| cluster.regions() };
 
 /// Builds the inner fault for the domain's nodes, given the nodes outside the domain.
-type BuildInner = fn(FaultId, &PlannedFault, &[NodeName]) -> Result<Box<dyn Fault>, String>;
+type BuildInner = fn(FaultId, &FaultEntry, &[NodeName]) -> Result<Box<dyn Fault>, String>;
 
-fn kill(id: FaultId, planned: &PlannedFault, _outside: &[NodeName]) -> Result<Box<dyn Fault>, String> {
+fn kill(id: FaultId, planned: &FaultEntry, _outside: &[NodeName]) -> Result<Box<dyn Fault>, String> {
     Ok(Box::new(Kill::new(id, planned)?))
 }
 
@@ -129,22 +129,22 @@ struct Skew {
     offset_ns: i64,
 }
 
-fn isolate(id: FaultId, planned: &PlannedFault, outside: &[NodeName]) -> Result<Box<dyn Fault>, String> {
+fn isolate(id: FaultId, planned: &FaultEntry, outside: &[NodeName]) -> Result<Box<dyn Fault>, String> {
     let detail = with(&planned.detail, "grudge", &complete(&[&planned.targets, outside]));
-    Ok(Box::new(Partition::new(id, &PlannedFault { detail, ..planned.clone() })?))
+    Ok(Box::new(Partition::new(id, &FaultEntry { detail, ..planned.clone() })?))
 }
 
-fn slow(id: FaultId, planned: &PlannedFault, outside: &[NodeName]) -> Result<Box<dyn Fault>, String> {
+fn slow(id: FaultId, planned: &FaultEntry, outside: &[NodeName]) -> Result<Box<dyn Fault>, String> {
     let detail = with(&planned.detail, "links", &complete(&[&planned.targets, outside]));
-    (delay::KIND.build)(id, &PlannedFault { detail, ..planned.clone() })
+    (delay::KIND.build)(id, &FaultEntry { detail, ..planned.clone() })
 }
 
-fn skew(id: FaultId, planned: &PlannedFault, _outside: &[NodeName]) -> Result<Box<dyn Fault>, String> {
+fn skew(id: FaultId, planned: &FaultEntry, _outside: &[NodeName]) -> Result<Box<dyn Fault>, String> {
     let Skew { offset_ns } = parse(planned)?;
     let setting = ClockSetting { offset_ns, drift_ppm: 0 };
     let clocks: BTreeMap<_, _> = planned.targets.iter().map(|node| (node, setting)).collect();
     let detail = with(&planned.detail, "clocks", &clocks);
-    Ok(Box::new(Clock::new(id, &PlannedFault { detail, ..planned.clone() })?))
+    Ok(Box::new(Clock::new(id, &FaultEntry { detail, ..planned.clone() })?))
 }
 
 #[derive(Debug, Deserialize)]
@@ -157,7 +157,7 @@ struct Fields {
 
 struct DomainFault {
     id: FaultId,
-    planned: PlannedFault,
+    planned: FaultEntry,
     fields: Fields,
     level: Level,
     inner: BuildInner,
@@ -168,7 +168,7 @@ struct DomainFault {
 impl DomainFault {
     fn build(
         id: FaultId,
-        planned: &PlannedFault,
+        planned: &FaultEntry,
         level: Level,
         inner: BuildInner,
     ) -> Result<Box<dyn Fault>, String> {
@@ -189,7 +189,7 @@ impl Fault for DomainFault {
             members.into_iter().partition(|node| labels.get(node) == Some(name));
         let detail = with(&self.planned.detail, "name", name);
         self.fault =
-            (self.inner)(self.id, &PlannedFault { targets, detail, ..self.planned.clone() }, &outside)?;
+            (self.inner)(self.id, &FaultEntry { targets, detail, ..self.planned.clone() }, &outside)?;
         Ok(())
     }
 

@@ -1,13 +1,13 @@
 //! What every kind of fault provides: an implementation of [`Fault`], and a descriptor with its effects.
 
 use async_trait::async_trait;
+use growler_plan::{FaultEntry, Grudge, NodeName};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
-use crate::cluster::{ClusterError, Grudge, NodeName};
+use crate::cluster::ClusterError;
 use crate::draw::{Draw, Drawn};
-use crate::plan::PlannedFault;
 use crate::stage::{Capability, FaultId, Stage};
 
 /// One fault of a plan.
@@ -111,7 +111,7 @@ pub struct FaultKind {
 }
 
 /// Reads an entry of a plan, or says what is wrong with it.
-type Build = fn(FaultId, &PlannedFault) -> Result<Box<dyn Fault>, String>;
+type Build = fn(FaultId, &FaultEntry) -> Result<Box<dyn Fault>, String>;
 
 /// The trial of a fault that needs only a target.
 pub(super) fn one_trial(_: &TrialSite) -> Vec<Value> {
@@ -205,13 +205,13 @@ impl TrialSite {
 }
 
 /// Parses a fault's fields from its `detail`. A null detail counts as empty.
-pub(super) fn parse<D: DeserializeOwned>(planned: &PlannedFault) -> Result<D, String> {
+pub(super) fn parse<D: DeserializeOwned>(planned: &FaultEntry) -> Result<D, String> {
     let detail = if planned.detail.is_null() { json!({}) } else { planned.detail.clone() };
     serde_json::from_value(detail).map_err(|e| format!("invalid detail for the {} fault: {e}", planned.fault))
 }
 
 /// The targets and the detail of a plan entry, unchanged.
-pub(super) fn as_planned(planned: &PlannedFault) -> Injected {
+pub(super) fn as_planned(planned: &FaultEntry) -> Injected {
     Injected { targets: planned.targets.clone(), detail: planned.detail.clone() }
 }
 

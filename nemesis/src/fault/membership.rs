@@ -12,7 +12,8 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use growler_clock::{Moment, timeout};
-use serde::{Deserialize, Serialize};
+use growler_plan::{Change, FaultEntry, NodeName};
+use serde::Deserialize;
 use serde_json::{Value, json};
 use tokio::sync::OwnedMutexGuard;
 use tokio::time::sleep;
@@ -20,9 +21,8 @@ use tokio::time::sleep;
 use super::kind::{
     Effects, Evidence, Fault, FaultKind, Injected, OnData, OnLinks, OnProcesses, no_trial, parse,
 };
-use crate::cluster::{ClusterError, Membership, NodeName, Placement};
+use crate::cluster::{ClusterError, Membership, Placement};
 use crate::draw::Draw;
-use crate::plan::PlannedFault;
 use crate::roster::Standing;
 use crate::stage::{Capability, Stage};
 
@@ -61,21 +61,6 @@ const DRAIN: Duration = Duration::from_millis(200);
 /// With fewer replicas, one lost disk is not a minority.
 const FEWEST_REPLICAS: usize = 3;
 
-/// A change of the membership.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum Change {
-    /// A spare node joins.
-    Join,
-    /// A member leaves.
-    Leave,
-    /// A node that has left joins again, without its data.
-    Rejoin,
-    /// A member loses its data, and joins again. This is a kind of fault of its own.
-    #[serde(skip_deserializing)]
-    Replace,
-}
-
 #[derive(Debug, Deserialize)]
 struct Named {
     change: Change,
@@ -100,26 +85,22 @@ enum Step {
     Depart,
 }
 
-impl Change {
-    /// The standing of the nodes that can make it, and their name in messages.
-    fn candidates(self) -> (Standing, &'static str) {
-        match self {
-            Self::Join => (Standing::Spare, "spare"),
-            Self::Rejoin => (Standing::Left, "former member"),
-            Self::Leave | Self::Replace => (Standing::Member, "member"),
-        }
+/// The standing of the nodes that can make it, and their name in messages.
+fn candidates(change: Change) -> (Standing, &'static str) {
+    match change {
+        Change::Join => (Standing::Spare, "spare"),
+        Change::Rejoin => (Standing::Left, "former member"),
+        Change::Leave | Change::Replace => (Standing::Member, "member"),
     }
+}
 
-    fn steps(self) -> &'static [Step] {
-        match self {
-            Self::Join | Self::Rejoin => {
-                &[Step::RequestJoin, Step::Start, Step::AwaitListed, Step::AwaitReplication]
-            }
-            Self::Leave => &[Step::RequestLeave, Step::AwaitUnlisted, Step::Depart],
-            Self::Replace => {
-                &[Step::Kill, Step::Erase, Step::Start, Step::AwaitListed, Step::AwaitReplication]
-            }
+fn steps(change: Change) -> &'static [Step] {
+    match change {
+        Change::Join | Change::Rejoin => {
+            &[Step::RequestJoin, Step::Start, Step::AwaitListed, Step::AwaitReplication]
         }
+        Change::Leave => &[Step::RequestLeave, Step::AwaitUnlisted, Step::Depart],
+        Change::Replace => &[Step::Kill, Step::Erase, Step::Start, Step::AwaitListed, Step::AwaitReplication],
     }
 }
 
@@ -141,7 +122,7 @@ struct MembershipChange {
 }
 
 impl MembershipChange {
-    fn new(change: Change, planned: &PlannedFault) -> Result<Self, String> {
+    fn new(change: Change, planned: &FaultEntry) -> Result<Self, String> {
         if planned.targets.len() > 1 {
             return Err(format!("the {} fault changes one node at a time", planned.fault));
         }
@@ -255,7 +236,7 @@ impl Fault for MembershipChange {
         }
         let standing = if self.change == Change::Leave { Standing::Leaving } else { Standing::Joining };
         stage.roster().set(&self.node, standing);
-        (self.began, self.steps) = (Moment::now(), self.change.steps().iter().copied().collect());
+        (self.began, self.steps) = (Moment::now(), steps(self.change).iter().copied().collect());
         Ok(Injected { targets: vec![self.node.clone()], detail: self.detail.clone() })
     }
 
@@ -303,7 +284,7 @@ async fn choose(
     if let Some(node) = unfinished_change(stage) {
         return Err(format!("the earlier change of {node} did not finish"));
     }
-    let (standing, what) = change.candidates();
+    let (standing, what) = candidates(change);
     let candidates = roster.with(&[standing]);
     let node = match target {
         Some(node) if candidates.iter().any(|candidate| candidate == node) => node.to_owned(),

@@ -1,11 +1,10 @@
 //! How a planned fault takes nodes out of their cluster.
 
-use super::facts::FaultFacts;
+use growler_plan::{CLIENTS, FaultEntry, FaultFacts, Grudge};
+
 use super::kind::{OnData, OnLinks, OnProcesses};
 use super::registry::find;
-use crate::cluster::{CLIENTS, Grudge};
 use crate::network::grudge::directions;
-use crate::plan::PlannedFault;
 
 /// How a fault takes nodes out of their cluster.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -22,7 +21,7 @@ pub enum Outage {
 impl Outage {
     /// The outage that a fault causes for its whole duration, if any.
     #[must_use]
-    pub fn of(fault: &PlannedFault) -> Option<Self> {
+    pub fn of(fault: &FaultEntry) -> Option<Self> {
         let effects = find(&fault.fault)?.effects;
         match (effects.processes, effects.links) {
             (OnProcesses::Paused, _) => Some(Self::Paused),
@@ -34,15 +33,15 @@ impl Outage {
     }
 }
 
-fn cuts_clients(fault: &PlannedFault) -> bool {
+fn cuts_clients(fault: &FaultEntry) -> bool {
     grudge(fault).iter().any(|(to, from)| to == CLIENTS || from.iter().any(|from| from == CLIENTS))
 }
 
-fn cuts_peers(fault: &PlannedFault) -> bool {
+fn cuts_peers(fault: &FaultEntry) -> bool {
     directions(&grudge(fault)).any(|(from, to)| from != CLIENTS && to != CLIENTS)
 }
 
-fn grudge(fault: &PlannedFault) -> Grudge {
+fn grudge(fault: &FaultEntry) -> Grudge {
     FaultFacts::of_detail(&fault.detail).links.unwrap_or_default()
 }
 
@@ -56,7 +55,7 @@ pub(crate) enum Unavailability {
 }
 
 impl Unavailability {
-    pub(crate) fn of(fault: &PlannedFault, counts_isolated: bool) -> Self {
+    pub(crate) fn of(fault: &FaultEntry, counts_isolated: bool) -> Self {
         let Some(kind) = find(&fault.fault) else { return Self::None };
         match kind.effects.processes {
             OnProcesses::None if counts_isolated && cuts_peers(fault) => Self::Targets,

@@ -100,11 +100,11 @@ pub fn with_implied(kinds: &[String]) -> Vec<String> {
 
 #[cfg(test)]
 mod tests {
+    use growler_plan::{FaultEntry, Grudge};
+
     use super::*;
-    use crate::cluster::Grudge;
     use crate::fault::kind::TrialSite;
-    use crate::fault::{build, faults};
-    use crate::plan::PlannedFault;
+    use crate::fault::registry::{build, faults};
 
     fn names(has: impl Fn(&FaultKind) -> bool) -> Vec<&'static str> {
         faults().iter().filter(|kind| has(kind)).map(|kind| kind.name).collect()
@@ -149,11 +149,11 @@ mod tests {
         let site = TrialSite { node: "n1".to_owned(), links, custom: vec!["failover".to_owned()] };
         for kind in faults() {
             for detail in site.details(kind) {
-                let planned = PlannedFault {
+                let planned = FaultEntry {
                     fault: kind.name.to_owned(),
                     targets: vec![site.node.clone()],
                     detail,
-                    ..PlannedFault::default()
+                    ..FaultEntry::default()
                 };
                 assert_eq!(build(0, &planned).err(), None, "{}", kind.name);
             }

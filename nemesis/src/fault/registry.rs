@@ -1,8 +1,9 @@
 //! The list of all kinds of fault, and look-ups by name.
 
+use growler_plan::FaultEntry;
+
 use super::kind::{Fault, FaultKind};
 use super::{clock, custom, disk, domain, membership, network, process, split, surge};
-use crate::plan::PlannedFault;
 use crate::stage::FaultId;
 
 /// All kinds.
@@ -61,7 +62,7 @@ pub fn faults() -> &'static [FaultKind] {
 }
 
 /// Builds the fault of a plan entry, and returns it with its kind.
-pub fn build(id: FaultId, planned: &PlannedFault) -> Result<(&'static FaultKind, Box<dyn Fault>), String> {
+pub fn build(id: FaultId, planned: &FaultEntry) -> Result<(&'static FaultKind, Box<dyn Fault>), String> {
     let unknown = || format!("unknown fault `{}`; available: {}", planned.fault, known());
     let kind = find(&planned.fault).ok_or_else(unknown)?;
     Ok((kind, (kind.build)(id, planned)?))

@@ -1,11 +1,11 @@
 //! Resolves a fault's targets: named nodes, or at injection the holder of a role or the targets of another fault.
 
+use growler_plan::{FaultEntry, NodeName};
 use serde::Deserialize;
 use serde_json::Value;
 
 use super::kind::{Injected, parse, with};
-use crate::cluster::{ClusterError, NodeName};
-use crate::plan::PlannedFault;
+use crate::cluster::ClusterError;
 use crate::stage::{FaultId, Stage};
 
 /// A role that a node can have.
@@ -42,7 +42,7 @@ impl Selector {
     /// The fields of a detail that it reads or records.
     pub(crate) const FIELDS: &[&str] = &["role", "pick", "like", "leader_known"];
 
-    pub(crate) fn new(planned: &PlannedFault) -> Result<Self, String> {
+    pub(crate) fn new(planned: &FaultEntry) -> Result<Self, String> {
         let fields: Fields = parse(planned)?;
         Ok(Self { fields, targets: planned.targets.clone(), detail: planned.detail.clone(), fixed: false })
     }

@@ -5,8 +5,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::cluster::{Grudge, NodeName};
-pub use crate::compat::complement;
+use growler_plan::{Grudge, NodeName};
 
 /// Every member of one group is cut off from every member of every other group. Nodes in no group are cut
 /// off from nobody.
@@ -166,16 +165,6 @@ mod tests {
     fn one_way_cuts_one_direction_only() {
         let n = nodes(3);
         assert_eq!(pairs(&one_way(&n[..1], &n)), set(&[("n1", "n2"), ("n1", "n3")]));
-    }
-
-    #[test]
-    fn a_grudge_and_its_complement_cut_everything_once() {
-        let n = nodes(5);
-        for grudge in [isolate("n2", &n), halves(&n), bridge(&n), majorities_ring(&n), Grudge::new()] {
-            let rest = complement(&grudge, &n);
-            assert!(pairs(&grudge).is_disjoint(&pairs(&rest)));
-            assert_eq!(pairs(&merge([&grudge, &rest])).len(), 5 * 4);
-        }
     }
 
     #[test]

@@ -21,6 +21,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use async_trait::async_trait;
+use growler_plan::{Grudge, NodeName};
 use parking_lot::Mutex;
 use tokio::net::TcpListener;
 use tokio::runtime::Handle;
@@ -31,12 +32,12 @@ use self::direction::Direction;
 use self::port::{Port, stop_listening};
 use self::upstream::Upstream;
 use super::grudge::directions;
-use crate::cluster::{ClusterError, Flaw, Grudge, Network, NodeName};
+use crate::cluster::{ClusterError, Flaw, Network};
 
 /// One directed pair: how `from` reaches `to`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Link {
-    /// Who connects: a node, or [`crate::cluster::CLIENTS`].
+    /// Who connects: a node, or [`growler_plan::CLIENTS`].
     pub from: NodeName,
     /// The node that listens.
     pub to: NodeName,
@@ -121,7 +122,7 @@ impl ProxyNetwork {
             let down = network.direction(&link.to, &link.from);
             let way = (link.from.clone(), link.to.clone(), link.target);
             let upstream = match of_clients.get(&link.to) {
-                Some(upstream) if link.from == crate::cluster::CLIENTS => upstream.clone(),
+                Some(upstream) if link.from == growler_plan::CLIENTS => upstream.clone(),
                 _ => Upstream { addresses: vec![link.target], is_shared: false },
             };
             network.links.insert(way, Arc::new(Proxy::new(link, upstream, port, up, down)));

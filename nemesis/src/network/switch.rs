@@ -29,6 +29,7 @@ use std::thread;
 use std::time::Instant;
 
 use async_trait::async_trait;
+use growler_plan::{CLIENTS, Grudge, NodeName};
 use nix::errno::Errno;
 use nix::poll::{PollFd, PollFlags, ppoll};
 use nix::sys::time::TimeSpec;
@@ -39,7 +40,7 @@ pub use self::probe::probe;
 use self::socket::{Receiver, Sender};
 use self::wiring::{Hub, NetworkNamespace};
 use super::grudge::directions;
-use crate::cluster::{CLIENTS, ClusterError, Grudge, Impairments, Network, NodeName, Unavailable};
+use crate::cluster::{ClusterError, Impairments, Network, Unavailable};
 use crate::namespace::{has_network, refused};
 
 /// The source address of this process, unless a socket asks for [`SwitchNetwork::CONTROL`].

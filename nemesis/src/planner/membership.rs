@@ -7,43 +7,41 @@
 
 use std::collections::BTreeMap;
 
+use growler_plan::{Change, FaultEntry, NodeName, Plan};
 use rand::rngs::ChaCha8Rng;
 use rand::seq::SliceRandom;
 use rand::{RngExt, SeedableRng};
 use serde_json::json;
 
 use super::{PlanError, PlanRequest, schedule};
-use crate::cluster::{Cluster, Membership, NodeName};
-use crate::fault::facts::FaultFacts;
-use crate::fault::membership::Change;
+use crate::cluster::{Cluster, Membership};
 use crate::fault::registry::kinds::MEMBERSHIP;
-use crate::plan::{Plan, PlannedFault};
 
 /// The random stream of these choices, separate from the rest of the plan.
 const STREAM: u64 = 2;
 
-impl Plan {
-    /// As [`Plan::random`], for a request whose nodes are the founders of `cluster`. With the kind `membership`, every spare
+impl PlanRequest {
+    /// As [`Self::random_plan`], for a request whose nodes are the founders of `cluster`. With the kind `membership`, every spare
     /// joins, and then one node fewer leaves (but at least one), a founder first. A short main phase has fewer changes.
     /// Other faults target the nodes that are planned to be members at their time.
     ///
     /// # Errors
-    /// As [`Plan::random`], and when no node can join or leave.
-    pub fn random_for(request: &PlanRequest, cluster: &dyn Cluster) -> Result<Self, PlanError> {
-        if !request.kinds.iter().any(|kind| kind == MEMBERSHIP.name) {
-            return Self::random(request);
+    /// As [`Self::random_plan`], and when no node can join or leave.
+    pub fn random_plan_for(&self, cluster: &dyn Cluster) -> Result<Plan, PlanError> {
+        if !self.kinds.iter().any(|kind| kind == MEMBERSHIP.name) {
+            return self.random_plan();
         }
-        let changes = changes(request, cluster)?;
-        let mut others = request.clone();
+        let changes = changes(self, cluster)?;
+        let mut others = self.clone();
         others.kinds.retain(|kind| kind != MEMBERSHIP.name);
-        let mut plan = schedule::random(&others, |window| members(&request.nodes, &changes, window))?;
+        let mut plan = schedule::random(&others, |window| members(&self.nodes, &changes, window))?;
         plan.faults.extend(changes);
         plan.faults.sort_by_key(|fault| fault.planned);
         Ok(plan)
     }
 }
 
-fn changes(request: &PlanRequest, cluster: &dyn Cluster) -> Result<Vec<PlannedFault>, PlanError> {
+fn changes(request: &PlanRequest, cluster: &dyn Cluster) -> Result<Vec<FaultEntry>, PlanError> {
     let mut rng = ChaCha8Rng::seed_from_u64(request.seed);
     rng.set_stream(STREAM);
     let (window, [start, end]) = (request.min_window_ns.max(1_000_000), request.window);
@@ -66,12 +64,12 @@ fn changes(request: &PlanRequest, cluster: &dyn Cluster) -> Result<Vec<PlannedFa
     let plan_change = |((change, node), index): ((&str, &NodeName), u64)| {
         // Early in its slot, since a change may outlast its window.
         let begin = start + index * slot + rng.random_range(0..=(slot - window) / 2);
-        PlannedFault {
+        FaultEntry {
             fault: MEMBERSHIP.name.to_owned(),
             targets: vec![node.clone()],
             detail: json!({ "change": change }),
-            planned: [begin, begin + window],
-            ..PlannedFault::default()
+            planned: Some([begin, begin + window]),
+            ..FaultEntry::default()
         }
     };
     Ok(all.zip(0..).map(plan_change).collect())
@@ -112,12 +110,12 @@ fn leavers(
 }
 
 /// The nodes that are planned to be members at some time in this window.
-fn members(founders: &[NodeName], changes: &[PlannedFault], [begin, end]: [u64; 2]) -> Vec<NodeName> {
+fn members(founders: &[NodeName], changes: &[FaultEntry], [begin, end]: [u64; 2]) -> Vec<NodeName> {
     let mut members = founders.to_vec();
     for change in changes {
-        if FaultFacts::of(change).change == Some(Change::Join) {
-            members.extend(change.targets.iter().filter(|_| change.planned[0] < end).cloned());
-        } else if change.planned[1] <= begin {
+        if change.facts().change == Some(Change::Join) {
+            members.extend(change.targets.iter().filter(|_| change.due()[0] < end).cloned());
+        } else if change.due()[1] <= begin {
             members.retain(|node| !change.targets.contains(node));
         }
     }

@@ -3,17 +3,16 @@
 //! A recipe defines one *round* of faults. Its times are multiples of the minimum fault window, so that each fault can take effect.
 //! Rounds repeat, one quiet window apart, while the main phase has room. Targets are drawn from the seed.
 
+use growler_plan::{CLIENTS, FaultEntry, Grudge, NodeName, Plan};
 use rand::SeedableRng;
 use rand::rngs::ChaCha8Rng;
 use serde::Serialize;
 use serde_json::{Value, json};
 
 use super::{PlanError, PlanRequest};
-use crate::cluster::{CLIENTS, Grudge, NodeName};
 use crate::draw::at_leader;
 use crate::fault::disk::power_loss;
 use crate::network::grudge::{complete, halves, isolate, majorities_ring, one_way};
-use crate::plan::{Plan, PlannedFault};
 
 /// A sequence of faults that has a name.
 #[derive(Debug, Clone, Copy, Serialize)]
@@ -181,19 +180,19 @@ struct Round<'a> {
     /// The plan index of its first fault.
     first: usize,
     /// Sorted by start. Times count from the start of the round.
-    faults: Vec<PlannedFault>,
+    faults: Vec<FaultEntry>,
 }
 
 impl Round<'_> {
     /// Adds a fault and returns its plan index. `times` are in windows since the start of the round.
     fn add(&mut self, fault: &str, targets: Vec<NodeName>, detail: Value, times: [f64; 2]) -> usize {
         let planned = times.map(|windows| (windows * self.request.min_window_ns as f64) as u64);
-        self.faults.push(PlannedFault {
+        self.faults.push(FaultEntry {
             fault: fault.to_owned(),
             targets,
             detail,
-            planned,
-            ..PlannedFault::default()
+            planned: Some(planned),
+            ..FaultEntry::default()
         });
         self.first + self.faults.len() - 1
     }
@@ -251,19 +250,19 @@ impl Recipe {
         let mut rng = ChaCha8Rng::seed_from_u64(request.seed);
         let ([mut begins, end], main_ns) =
             (request.window, request.window[1].saturating_sub(request.window[0]));
-        let mut faults: Vec<PlannedFault> = Vec::new();
+        let mut faults: Vec<FaultEntry> = Vec::new();
         loop {
             let mut round = Round { request, rng: &mut rng, first: faults.len(), faults: Vec::new() };
             (self.round)(&mut round);
-            let length = round.faults.iter().map(|fault| fault.planned[1]).max().unwrap_or(0);
+            let length = round.faults.iter().map(|fault| fault.due()[1]).max().unwrap_or(0);
             if begins + length > end {
                 return match faults.is_empty() {
                     true => Err(PlanError::too_short(self.name.to_owned(), main_ns, length)),
                     false => Ok(Plan { seed: request.seed, faults }),
                 };
             }
-            let of_run = |fault: PlannedFault| PlannedFault {
-                planned: fault.planned.map(|time| begins + time),
+            let of_run = |fault: FaultEntry| FaultEntry {
+                planned: Some(fault.due().map(|time| begins + time)),
                 ..fault
             };
             faults.extend(round.faults.into_iter().map(of_run));

@@ -3,17 +3,16 @@
 //! Episodes fill about half of the main phase, or the requested cover if that is more. A quiet period lasts at least one minimum
 //! window, if time allows.
 
+use growler_plan::{FaultEntry, NodeName, Plan};
 use rand::rngs::ChaCha8Rng;
 use rand::seq::SliceRandom;
 use rand::{RngExt, SeedableRng};
 
 use super::{PlanError, PlanRequest};
-use crate::cluster::NodeName;
 use crate::draw::Draw;
 use crate::fault::kind::{FaultKind, OnData, OnProcesses};
 use crate::fault::properties::Property;
 use crate::fault::registry::{find, kinds, known};
-use crate::plan::{Plan, PlannedFault};
 use crate::stage::minority;
 
 /// The longest delay between the starts of an episode's faults: 3/10 of the minimum window.
@@ -61,7 +60,7 @@ fn takes_nodes_away(kind: &FaultKind) -> bool {
     kind.effects.processes != OnProcesses::None || kind.effects.data != OnData::None
 }
 
-/// See [`Plan::random`]. `members` gives the nodes that an episode in a window may target.
+/// See [`PlanRequest::random_plan`]. `members` gives the nodes that an episode in a window may target.
 pub(super) fn random(
     request: &PlanRequest,
     members: impl Fn([u64; 2]) -> Vec<NodeName>,
@@ -80,7 +79,7 @@ pub(super) fn random(
         draw.among(members([begin, end]));
         faults.extend(fill(&episode, [begin, end], window, &mut draw));
     }
-    faults.sort_by_key(|fault: &PlannedFault| fault.planned);
+    faults.sort_by_key(|fault: &FaultEntry| fault.planned);
     Ok(Plan { seed: draw.request.seed, faults })
 }
 
@@ -219,7 +218,7 @@ pub(crate) struct Episodes {
 }
 
 impl Episodes {
-    /// None if [`Plan::random`] would reject the request's kinds, or if it has none.
+    /// None if [`PlanRequest::random_plan`] would reject the request's kinds, or if it has none.
     pub(crate) fn new(request: &PlanRequest) -> Option<Self> {
         let kinds = asked_for(request).ok().filter(|kinds| !kinds.is_empty())?;
         let rng = ChaCha8Rng::seed_from_u64(request.seed);
@@ -234,7 +233,7 @@ impl Episodes {
         asked_for(&request).and_then(|kinds| allow_for_corruption(&request, &kinds)).unwrap_or(request)
     }
 
-    pub(crate) fn next(&mut self, members: &[NodeName], window: u64) -> Vec<PlannedFault> {
+    pub(crate) fn next(&mut self, members: &[NodeName], window: u64) -> Vec<FaultEntry> {
         let mut episode = self.optional.next(&mut self.draw.rng);
         if self.draw.request.can.most_away < members.len() {
             episode.keep_one_outage();
@@ -248,11 +247,11 @@ impl Episodes {
     }
 
     /// An episode of this kind alone.
-    pub(crate) fn of_kind(&mut self, name: &str, members: &[NodeName], window: u64) -> Vec<PlannedFault> {
+    pub(crate) fn of_kind(&mut self, name: &str, members: &[NodeName], window: u64) -> Vec<FaultEntry> {
         self.fill(&Episode::of(Vec::from_iter(find(name))), members, window)
     }
 
-    fn fill(&mut self, episode: &Episode, members: &[NodeName], window: u64) -> Vec<PlannedFault> {
+    fn fill(&mut self, episode: &Episode, members: &[NodeName], window: u64) -> Vec<FaultEntry> {
         self.draw.among(members.to_vec());
         fill(episode, [0, episode.shortest(window)], window, &mut self.draw)
     }
@@ -297,8 +296,8 @@ fn share(amount: u64, parts: usize, rng: &mut ChaCha8Rng) -> Vec<u64> {
 
 /// Draws the faults of one episode. The first starts with the episode, at least one lasts until its end, and each starts while the
 /// earlier ones are still active.
-fn fill(episode: &Episode, [begin, end]: [u64; 2], window: u64, draw: &mut Draw) -> Vec<PlannedFault> {
-    let mut faults: Vec<PlannedFault> = Vec::new();
+fn fill(episode: &Episode, [begin, end]: [u64; 2], window: u64, draw: &mut Draw) -> Vec<FaultEntry> {
+    let mut faults: Vec<FaultEntry> = Vec::new();
     // The first of a pair lasts the whole episode, so that the second overlaps it.
     let lasting = if episode.paired { 0 } else { draw.rng.random_range(0..episode.kinds.len()) };
     let mut joins = begin;
@@ -311,7 +310,13 @@ fn fill(episode: &Episode, [begin, end]: [u64; 2], window: u64, draw: &mut Draw)
         draw.pair = episode.paired.then(|| faults.iter().flat_map(|fault| fault.targets.clone()).collect());
         let (targets, detail) = (kind.draw)(draw);
         let fault = kind.name.to_owned();
-        faults.push(PlannedFault { fault, targets, detail, planned: [joins, ends], ..Default::default() });
+        faults.push(FaultEntry {
+            fault,
+            targets,
+            detail,
+            planned: Some([joins, ends]),
+            ..Default::default()
+        });
     }
     faults
 }

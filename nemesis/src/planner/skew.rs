@@ -2,31 +2,29 @@
 
 use std::time::Duration;
 
+use growler_plan::{FaultEntry, Plan};
 use serde_json::Value;
 
 use crate::fault::properties::Property;
-use crate::plan::{Plan, PlannedFault};
 
 /// Faults that are this close may overlap in a run, since a heal can be late.
 const LATE_NS: u64 = 500_000_000;
 
-impl Plan {
-    /// An upper bound on how far these faults move any node's wall clock from the host's.
-    #[must_use]
-    pub fn largest_skew(&self) -> Duration {
-        let moves_clocks = |fault: &&PlannedFault| Property::MovesClocks.holds_for(&fault.fault);
-        let mut faults: Vec<_> = self.faults.iter().filter(moves_clocks).collect();
-        faults.sort_by_key(|fault| fault.planned);
-        let (mut largest, mut sum, mut end) = (0, 0_u64, 0);
-        for fault in faults {
-            // Offsets add up, and a clock keeps what it gained by drift until no fault holds it.
-            let before = if fault.planned[0] <= end { sum } else { 0 };
-            let healed = fault.planned[1].saturating_add(LATE_NS);
-            sum = before.saturating_add(skew_ns(&fault.detail, healed.saturating_sub(fault.planned[0])));
-            (largest, end) = (largest.max(sum), end.max(healed));
-        }
-        Duration::from_nanos(largest)
+/// An upper bound on how far the plan's faults move any node's wall clock from the host's.
+#[must_use]
+pub fn largest_skew(plan: &Plan) -> Duration {
+    let moves_clocks = |fault: &&FaultEntry| Property::MovesClocks.holds_for(&fault.fault);
+    let mut faults: Vec<_> = plan.faults.iter().filter(moves_clocks).collect();
+    faults.sort_by_key(|fault| fault.planned);
+    let (mut largest, mut sum, mut end) = (0, 0_u64, 0);
+    for fault in faults {
+        // Offsets add up, and a clock keeps what it gained by drift until no fault holds it.
+        let before = if fault.due()[0] <= end { sum } else { 0 };
+        let healed = fault.due()[1].saturating_add(LATE_NS);
+        sum = before.saturating_add(skew_ns(&fault.detail, healed.saturating_sub(fault.due()[0])));
+        (largest, end) = (largest.max(sum), end.max(healed));
     }
+    Duration::from_nanos(largest)
 }
 
 /// The most that one fault moves a clock in this time.
@@ -49,19 +47,19 @@ mod tests {
 
     #[test]
     fn overlapping_faults_add_up_and_separate_ones_do_not() {
-        let fault = |kind: &str, detail: Value, seconds: [u64; 2]| PlannedFault {
+        let fault = |kind: &str, detail: Value, seconds: [u64; 2]| FaultEntry {
             fault: kind.to_owned(),
             detail,
-            planned: seconds.map(|second| second * 1_000_000_000),
-            ..PlannedFault::default()
+            planned: Some(seconds.map(|second| second * 1_000_000_000)),
+            ..FaultEntry::default()
         };
         let drift = json!({ "clocks": { "n1": { "offset_ns": 100_000_000, "drift_ppm": -20_000 } } });
         let skew = |seconds| {
             let region = fault("region-clock", json!({ "offset_ns": -300_000_000 }), seconds);
-            Plan { seed: 0, faults: vec![region, fault("clock", drift.clone(), [0, 2])] }.largest_skew()
+            largest_skew(&Plan { seed: 0, faults: vec![region, fault("clock", drift.clone(), [0, 2])] })
         };
         assert_eq!(skew([1, 3]), Duration::from_millis(450));
         assert_eq!(skew([5, 7]), Duration::from_millis(300));
-        assert_eq!(Plan::default().largest_skew(), Duration::ZERO);
+        assert_eq!(largest_skew(&Plan::default()), Duration::ZERO);
     }
 }

@@ -10,12 +10,13 @@ use std::process::Command;
 use std::sync::Arc;
 
 use async_trait::async_trait;
+use growler_plan::undone::Undone;
+use growler_plan::{Grudge, NodeName};
 
 use crate::cluster::file_patterns::FilePatterns;
 use crate::cluster::trap::{CrashPoints, SiteUse, Trap};
-use crate::cluster::undone::Undone;
 use crate::cluster::{
-    ClockSetting, Clocks, ClusterError, Corruption, DiskErrors, Disks, Grudge, Network, NodeName, Unavailable,
+    ClockSetting, Clocks, ClusterError, Corruption, DiskErrors, Disks, Network, Unavailable,
 };
 
 pub mod namespace {

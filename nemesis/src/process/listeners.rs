@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 
 use futures_util::future::select_all;
+use growler_plan::NodeName;
 
 use super::{LocalProcesses, NodeCommand};
-use crate::cluster::NodeName;
 
 /// Replaces [`NodeCommand::ready`] of these nodes: any of the addresses will do, and without one a start does not wait.
 pub fn expect_listeners(processes: &mut LocalProcesses, addresses: BTreeMap<NodeName, Vec<SocketAddr>>) {

@@ -1,13 +1,13 @@
 //! The values of a fault's two events in the history.
 
+use growler_plan::FaultEntry;
 use serde_json::{Value, json};
 
 use crate::fault::kind::FaultKind;
-use crate::plan::PlannedFault;
 use crate::stage::FaultId;
 
 /// The fault's detail, targets and index.
-pub(super) fn heal_value(index: FaultId, planned: &PlannedFault) -> Value {
+pub(super) fn heal_value(index: FaultId, planned: &FaultEntry) -> Value {
     let mut value = if planned.detail.is_object() { planned.detail.clone() } else { json!({}) };
     value["targets"] = json!(planned.targets);
     value["fault"] = json!(index);
@@ -17,7 +17,7 @@ pub(super) fn heal_value(index: FaultId, planned: &PlannedFault) -> Value {
 /// The same, with the fault's effects. The event follows the injection, so it also says how long that took.
 pub(super) fn start_value(
     index: FaultId,
-    planned: &PlannedFault,
+    planned: &FaultEntry,
     kind: &FaultKind,
     injection_ns: u64,
 ) -> Value {

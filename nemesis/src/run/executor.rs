@@ -3,6 +3,7 @@
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use growler_plan::{Condition, FaultEntry, FaultOutcome, NOT_REACHED, NodeName, REACHED_BY};
 use serde_json::{Value, json};
 use tokio::sync::watch;
 use tokio::time::sleep;
@@ -10,12 +11,12 @@ use tokio::time::sleep;
 use super::events::{heal_value, start_value};
 use super::leases::Leases;
 use super::log_trigger::{LOGGED_BY, LogTrigger};
-use super::{ActiveFault, EventSink, NOT_REACHED, Observer};
-use crate::cluster::{ClusterError, NemesisEvent, NodeName};
+use super::{ActiveFault, EventSink, Observer};
+use crate::cluster::{ClusterError, NemesisEvent};
 use crate::fault::kind::{Evidence, Fault, FaultKind};
-use crate::fault::process::crash_point::REACHED_BY;
-use crate::fault::{outage::Outage, properties::Property, registry::build};
-use crate::plan::{Condition, Outcome, PlannedFault};
+use crate::fault::outage::Outage;
+use crate::fault::properties::Property;
+use crate::fault::registry::build;
 use crate::stage::{FaultId, Stage};
 
 /// The interval between polls for evidence.
@@ -40,7 +41,7 @@ pub(super) enum Schedule {
     /// At its planned end.
     Planned,
     /// When the sender of `ordered` is dropped. That moment becomes its planned end.
-    OnOrder { ordered: watch::Receiver<()>, on_injection: Box<dyn Fn(&PlannedFault) + Send + Sync> },
+    OnOrder { ordered: watch::Receiver<()>, on_injection: Box<dyn Fn(&FaultEntry) + Send + Sync> },
 }
 
 impl Schedule {
@@ -55,17 +56,17 @@ impl Schedule {
 /// A fault with its outcome, and the errors of its heal.
 pub(super) struct Executed {
     pub(super) index: FaultId,
-    pub(super) fault: PlannedFault,
+    pub(super) fault: FaultEntry,
     pub(super) errors: Vec<ClusterError>,
 }
 
-fn skip(index: FaultId, planned: PlannedFault, reason: String) -> Executed {
-    let fault = PlannedFault { outcome: Some(Outcome::Skipped), reason: Some(reason), ..planned };
+fn skip(index: FaultId, planned: FaultEntry, reason: String) -> Executed {
+    let fault = FaultEntry { outcome: Some(FaultOutcome::Skipped), reason: Some(reason), ..planned };
     Executed { index, fault, errors: Vec::new() }
 }
 
-pub(super) fn unreached(index: FaultId, planned: PlannedFault) -> Executed {
-    skip(index, PlannedFault { evidence: json!({ "reached": false }), ..planned }, NOT_REACHED.to_owned())
+pub(super) fn unreached(index: FaultId, planned: FaultEntry) -> Executed {
+    skip(index, FaultEntry { evidence: json!({ "reached": false }), ..planned }, NOT_REACHED.to_owned())
 }
 
 impl Executor {
@@ -73,7 +74,7 @@ impl Executor {
     pub(super) async fn execute(
         &self,
         index: FaultId,
-        mut planned: PlannedFault,
+        mut planned: FaultEntry,
         schedule: &Schedule,
         mut stop: watch::Receiver<bool>,
     ) -> Executed {
@@ -83,7 +84,7 @@ impl Executor {
             fields.remove(LOGGED_BY);
             fields.remove(REACHED_BY);
         }
-        if !self.wait_until(planned.planned[0], &mut stop).await {
+        if !self.wait_until(planned.due()[0], &mut stop).await {
             return unreached(index, planned);
         }
         let logged = tokio::select! {
@@ -105,7 +106,7 @@ impl Executor {
             return skip(index, planned, format!("this cluster gives growler no control of its {lacking}"));
         }
         if let Some(Condition::Leads(node)) = planned.when.clone() {
-            match self.await_leadership(&node, planned.planned[1], &mut stop).await {
+            match self.await_leadership(&node, planned.due()[1], &mut stop).await {
                 Some(true) => (),
                 Some(false) => {
                     return skip(
@@ -132,7 +133,7 @@ impl Executor {
             moment = fault.await_moment(&self.stage) => Some(moment),
             _ = stop.wait_for(|stopped| *stopped) => None,
             () = schedule.order() => None,
-            true = self.wait_until(planned.planned[1], &mut window), if matches!(schedule, Schedule::Planned) => {
+            true = self.wait_until(planned.due()[1], &mut window), if matches!(schedule, Schedule::Planned) => {
                 Some(Err("its crash point was not reached during the fault's window".to_owned()))
             }
         };
@@ -153,7 +154,7 @@ impl Executor {
         index: FaultId,
         kind: &FaultKind,
         fault: &mut dyn Fault,
-        planned: &mut PlannedFault,
+        planned: &mut FaultEntry,
         schedule: &Schedule,
         stop: &mut watch::Receiver<bool>,
     ) -> Vec<ClusterError> {
@@ -181,7 +182,7 @@ impl Executor {
             }
         }
         if let Schedule::OnOrder { .. } = schedule {
-            planned.planned[1] = self.stage.now();
+            planned.planned = Some([planned.due()[0], self.stage.now()]);
         }
         let errors = fault.heal(&self.stage).await;
         if let Some(observer) = self.observer.get() {
@@ -195,7 +196,7 @@ impl Executor {
         if let Some(fields) = evidence.value.as_object_mut().filter(|_| kind.has(Property::OutlastsHeal)) {
             fields.insert("outlasts_heal".to_owned(), true.into());
         }
-        planned.actual = Some([begun, self.stage.now()]);
+        planned.actual = Some((begun, Some(self.stage.now())));
         if is_recorded {
             let mut value = heal_value(index, planned);
             Leases::of(planned, &self.stage, invoked).record(planned, &mut value);
@@ -207,9 +208,9 @@ impl Executor {
     }
 
     /// Waits for the fault's `after_log`, if it has one, and returns the node that logged the text.
-    async fn await_log(&self, planned: &PlannedFault) -> Result<Option<NodeName>, String> {
+    async fn await_log(&self, planned: &FaultEntry) -> Result<Option<NodeName>, String> {
         let Some(trigger) = LogTrigger::of(&planned.detail, &self.stage)? else { return Ok(None) };
-        trigger.wait(&self.stage, planned.planned[1]).await.map(Some)
+        trigger.wait(&self.stage, planned.due()[1]).await.map(Some)
     }
 
     /// Waits until a node leads, at most until this time, and returns whether it does. None if the run is stopped first.
@@ -237,7 +238,7 @@ impl Executor {
         &self,
         index: FaultId,
         fault: &mut dyn Fault,
-        planned: &PlannedFault,
+        planned: &FaultEntry,
         invoked: u64,
         schedule: &Schedule,
         stop: &mut watch::Receiver<bool>,
@@ -248,7 +249,7 @@ impl Executor {
             observer.outage_begins(index, outage, &planned.targets);
         }
         let end = match schedule {
-            Schedule::Planned => planned.planned[1],
+            Schedule::Planned => planned.due()[1],
             Schedule::OnOrder { on_injection, .. } => {
                 on_injection(planned);
                 u64::MAX
@@ -337,7 +338,7 @@ impl Executor {
         }
     }
 
-    fn begins(&self, index: FaultId, planned: &PlannedFault) {
+    fn begins(&self, index: FaultId, planned: &FaultEntry) {
         let (fault, targets) = (planned.fault.clone(), planned.targets.clone());
         let since = self.stage.now();
         self.in_force.send_modify(|all| all.push(ActiveFault { index, fault, targets, since }));
@@ -362,12 +363,12 @@ impl Executor {
 }
 
 /// Records the outcome of an injected fault.
-fn record_outcome(planned: &mut PlannedFault, error: Option<ClusterError>, evidence: Evidence) {
+fn record_outcome(planned: &mut FaultEntry, error: Option<ClusterError>, evidence: Evidence) {
     planned.evidence = evidence.value;
     let (outcome, reason) = match error {
-        Some(e) => (Outcome::Indeterminate, Some(e.to_string())),
-        None if evidence.shows => (Outcome::Installed, None),
-        None => (Outcome::Indeterminate, Some(evidence.missing.to_owned())),
+        Some(e) => (FaultOutcome::Indeterminate, Some(e.to_string())),
+        None if evidence.shows => (FaultOutcome::Installed, None),
+        None => (FaultOutcome::Indeterminate, Some(evidence.missing.to_owned())),
     };
     (planned.outcome, planned.reason) = (Some(outcome), reason);
 }

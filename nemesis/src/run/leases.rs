@@ -7,12 +7,11 @@
 use std::time::Instant;
 
 use growler_clock::Moment;
+use growler_plan::{FaultEntry, NodeName};
 use serde_json::{Value, json};
 
 use crate::agent::plans::leaseholders;
-use crate::cluster::NodeName;
 use crate::cluster::lease::LeaseExpiry;
-use crate::plan::PlannedFault;
 use crate::stage::Stage;
 
 /// The leases on which one fault depends.
@@ -24,7 +23,7 @@ pub(super) struct Leases<'a> {
 }
 
 impl<'a> Leases<'a> {
-    pub(super) fn of(fault: &PlannedFault, stage: &'a Stage, since_ns: u64) -> Self {
+    pub(super) fn of(fault: &FaultEntry, stage: &'a Stage, since_ns: u64) -> Self {
         Self { stage, nodes: leaseholders(fault), since_ns }
     }
 
@@ -33,7 +32,7 @@ impl<'a> Leases<'a> {
     }
 
     /// If a lease has expired, says so in the heal's event. If the hosts have reported when they healed, that is the fault's end.
-    pub(super) fn record(&self, fault: &mut PlannedFault, event: &mut Value) {
+    pub(super) fn record(&self, fault: &mut FaultEntry, event: &mut Value) {
         let Some(expired_ns) = self.expiries().map(|expiry| self.run_time(expiry.expired)).min() else {
             return;
         };
@@ -43,7 +42,7 @@ impl<'a> Leases<'a> {
         let Some(ended_ns) = heals.into_iter().flatten().max() else { return };
 
         event["ended_ns"] = json!(ended_ns);
-        fault.actual = fault.actual.map(|[begun_ns, _]| [begun_ns.min(ended_ns), ended_ns]);
+        fault.actual = fault.actual.map(|(begun_ns, _)| (begun_ns.min(ended_ns), Some(ended_ns)));
     }
 
     fn expiries(&self) -> impl Iterator<Item = LeaseExpiry> {

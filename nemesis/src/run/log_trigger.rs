@@ -8,10 +8,10 @@ use std::io::{self, Read, Seek, SeekFrom};
 use std::path::PathBuf;
 use std::time::Duration;
 
+use growler_plan::NodeName;
 use serde::Deserialize;
 use serde_json::Value;
 
-use crate::cluster::NodeName;
 use crate::stage::Stage;
 
 /// The field of the detail that records which node logged the text.

@@ -6,6 +6,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use growler_clock::Moment;
+use growler_plan::{FaultEntry, FaultOutcome, SCENARIO};
 use tokio::sync::{mpsc, watch};
 use tokio::task::{Id, JoinSet};
 
@@ -14,11 +15,9 @@ use super::{Nemesis, NemesisReport};
 use crate::cluster::trap::{CrashPoints, SiteUse};
 use crate::fault::membership::possible_changes;
 use crate::fault::properties::Property;
-use crate::plan::{Outcome, PlannedFault};
 use crate::scenario::messages::{Command, FaultNumber, LoadMix, Observation, ScenarioProgress, WitnessOrder};
 use crate::scenario::scheduler::{ScenarioReport, Scheduler};
 use crate::scenario::settings::ScenarioSettings;
-use crate::scenario::step::SCENARIO;
 
 /// The interval between decisions. A new leader commits many writes in a tenth of a second.
 const TICK: Duration = Duration::from_millis(5);
@@ -41,7 +40,7 @@ pub trait ScenarioHost: Send {
     fn announce(&mut self, progress: ScenarioProgress);
 
     /// Fits a fault to the cluster before it is injected.
-    fn fit(&mut self, fault: &mut PlannedFault);
+    fn fit(&mut self, fault: &mut FaultEntry);
 }
 
 /// As [`Nemesis::run`], with scenarios beside the plan's timed faults.
@@ -77,7 +76,7 @@ pub async fn run_scenarios(
         if driver.executed.iter().all(|executed| executed.fault.fault != kind) {
             let detail = serde_json::json!({ SCENARIO: null });
             let planned = [driver.executor.stage.now(); 2];
-            let fault = PlannedFault { fault: kind, detail, planned, ..PlannedFault::default() };
+            let fault = FaultEntry { fault: kind, detail, planned: Some(planned), ..FaultEntry::default() };
             driver.executed.push(unreached(driver.next_index.fetch_add(1, Ordering::Relaxed), fault));
         }
     }
@@ -160,7 +159,7 @@ impl Driver {
             let (id, executed) =
                 joined.map_or_else(|e| (e.id(), None), |(id, executed)| (id, Some(executed)));
             let took_effect =
-                executed.as_ref().is_some_and(|one| one.fault.outcome == Some(Outcome::Installed));
+                executed.as_ref().is_some_and(|one| one.fault.outcome == Some(FaultOutcome::Installed));
             ends.extend(self.numbers.remove(&id).map(|fault| Observation::Ended { fault, took_effect }));
             self.executed.extend(executed);
         }
@@ -178,14 +177,14 @@ impl Driver {
         }
     }
 
-    fn inject(&mut self, number: FaultNumber, mut fault: PlannedFault) {
+    fn inject(&mut self, number: FaultNumber, mut fault: FaultEntry) {
         self.host.fit(&mut fault);
 
         let (heal, ordered) = watch::channel(());
         self.heals.insert(number, heal);
         let injections = self.injections.clone();
         let on_injection =
-            move |fault: &PlannedFault| _ = injections.send(Observation::injected(number, fault));
+            move |fault: &FaultEntry| _ = injections.send(Observation::injected(number, fault));
         let schedule = Schedule::OnOrder { ordered, on_injection: Box::new(on_injection) };
 
         let index = self.next_index.fetch_add(1, Ordering::Relaxed);

@@ -3,10 +3,11 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use growler_plan::NodeName;
+
 use super::execution::Execution;
 use super::execution::fault::Fault;
 use super::step::Until;
-use crate::cluster::NodeName;
 use crate::fault::properties::Property;
 
 /// The work of an election or a maintenance command goes on for a moment after its visible end.

@@ -7,6 +7,7 @@ pub mod replicas;
 
 use std::time::Duration;
 
+use growler_plan::NodeName;
 use serde_json::{Value, json};
 
 use self::replicas::REPLICA_SCENARIOS;
@@ -16,7 +17,6 @@ use super::step::Role::{All, Follower, Followers, FormerLeader, Lagging, Leader,
 use super::step::Until::{Failover, FirstCommit, ManyWrites, Read, Serving, Writes};
 use super::step::{Scenario, Step};
 use super::topology::{Topology, may_have_one_leader};
-use crate::cluster::NodeName;
 use crate::fault::registry::kinds;
 use crate::stage::minority;
 

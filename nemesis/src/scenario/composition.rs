@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use growler_plan::{Change, FaultEntry, NodeName};
 use rand::RngExt;
 use rand::rngs::ChaCha8Rng;
 use rand::seq::IndexedRandom;
@@ -10,10 +11,7 @@ use serde_json::json;
 use super::catalogue::{KILL, PARTITION, PAUSE, POWER_LOSS};
 use super::settings::ScenarioSettings;
 use super::step::{Nodes, Role, Scenario, Step, Until};
-use crate::cluster::NodeName;
-use crate::fault::membership::Change;
 use crate::fault::registry::kinds::MEMBERSHIP;
-use crate::plan::PlannedFault;
 
 pub(super) const CHAIN: &str = "random-chain";
 
@@ -76,11 +74,11 @@ pub(super) fn change_name(change: Change) -> String {
 }
 
 /// Steps that inject and heal these faults at their planned times. Their kinds differ.
-pub(super) fn episode(faults: &[PlannedFault]) -> Scenario {
+pub(super) fn episode(faults: &[FaultEntry]) -> Scenario {
     let mut timed = Vec::new();
     for fault in faults {
-        timed.push((fault.planned[0], injection(fault)));
-        timed.push((fault.planned[1], Step::heal(&fault.fault)));
+        timed.push((fault.due()[0], injection(fault)));
+        timed.push((fault.due()[1], Step::heal(&fault.fault)));
     }
     timed.sort_by_key(|(at, _)| *at);
 
@@ -91,7 +89,7 @@ pub(super) fn episode(faults: &[PlannedFault]) -> Scenario {
     Scenario::new(&format!("random-{}", kinds.join("+")), steps.collect())
 }
 
-pub(super) fn injection(fault: &PlannedFault) -> Step {
+pub(super) fn injection(fault: &FaultEntry) -> Step {
     let mut detail = fault.detail.as_object().cloned().unwrap_or_default();
     let nodes = match detail.remove("role") {
         Some(_) => {

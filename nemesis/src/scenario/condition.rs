@@ -2,10 +2,11 @@
 
 use std::time::Duration;
 
+use growler_plan::NodeName;
+
 use super::messages::Served;
 use super::step::Until;
 use super::view::View;
-use crate::cluster::NodeName;
 
 const FEW_WRITES: usize = 3;
 const MANY_WRITES: usize = 1_000;

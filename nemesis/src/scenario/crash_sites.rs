@@ -12,11 +12,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use growler_plan::CrashAim;
+use growler_plan::site::{DiskCall, Site};
 use serde::{Deserialize, Serialize};
 
 use super::activity::Activity;
-use crate::cluster::site::{DiskCall, Site};
-use crate::fault::facts::CrashAim;
 
 /// With fewer uses in calm times, those may only be the late calls of an election or a catch-up.
 const STEADY_USES: u32 = 10;
@@ -96,8 +96,9 @@ impl CrashSites {
 
     /// Counts a crash that was injected now. Its scenario has repeated the activity `provocation`, if any.
     pub(super) fn note_crash(&mut self, crash: &CrashAim, provocation: Option<Activity>, now: Duration) {
-        let record = self.records.entry(crash.site.clone()).or_default();
-        if crash.has_struck {
+        let aimed_at = crash.point.site();
+        let record = self.records.entry(aimed_at.clone()).or_default();
+        if crash.reached_by.is_some() {
             record.strikes += 1;
             record.misses_in_a_row = 0;
             return;
@@ -109,7 +110,7 @@ impl CrashSites {
         let Some(activity) = provocation else { return };
         let wait_began = now.saturating_sub(crash.wait.unwrap_or(now));
         for (site, record) in &mut self.records {
-            if *site == crash.site || record.last_use < wait_began {
+            if *site == aimed_at || record.last_use < wait_began {
                 record.activities.remove(&activity);
             }
         }
@@ -190,7 +191,11 @@ mod tests {
             let mut sites = CrashSites::default();
             sites.note_use(&site, Activity::Election, second);
             if let Some(has_struck) = has_struck {
-                let crash = CrashAim { site: site.clone(), has_struck, wait: Some(second) };
+                let crash = CrashAim {
+                    point: site.point(0),
+                    reached_by: has_struck.then(|| "n1".to_owned()),
+                    wait: Some(second),
+                };
                 sites.note_crash(&crash, Some(Activity::Election), 10 * second);
             }
 

@@ -4,6 +4,8 @@
 
 use std::time::Duration;
 
+use growler_plan::site::{CrashPoint, Moment, Site};
+use growler_plan::{CRASH_POINT, WAIT_MS};
 use rand::RngExt;
 use rand::rngs::ChaCha8Rng;
 use serde_json::json;
@@ -15,10 +17,9 @@ use super::settings::ScenarioSettings;
 use super::step::Role::{All, Follower, FormerLeader, Lagging, Leader, Minority};
 use super::step::Until::{Failover, Read, Serving, Writes};
 use super::step::{Nodes, Role, Scenario, Step};
-use crate::cluster::site::{CrashPoint, Moment, Site};
 use crate::draw::pick;
 use crate::fault::disk::power_loss::{OR_KILL, TEAR};
-use crate::fault::process::crash_point::{CRASH_POINT, SPARED_SITES, WAIT_MS};
+use crate::fault::process::crash_point::SPARED_SITES;
 use crate::fault::registry::kinds;
 use crate::stage::minority;
 

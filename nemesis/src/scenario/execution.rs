@@ -8,6 +8,8 @@ mod waiting;
 
 use std::time::Duration;
 
+use growler_plan::{FaultFacts, NodeName, SCENARIO};
+
 use self::fault::Fault;
 use self::waiting::{deadline, is_prepared};
 use super::condition::{Status, Wait};
@@ -15,11 +17,9 @@ use super::failover_time::FailoverTime;
 use super::messages::{Command, LoadMix, Observation, nanoseconds};
 use super::roles::Roles;
 use super::settings::ScenarioSettings;
-use super::step::{SCENARIO, Scenario, ScenarioOutcome, Step, Until};
+use super::step::{Scenario, ScenarioOutcome, Step, Until};
 use super::topology::{Guess, Writes};
 use super::view::View;
-use crate::cluster::NodeName;
-use crate::fault::facts::FaultFacts;
 use crate::fault::outage::Unavailability;
 
 /// The longest wait for the witnesses that precede the first fault.
@@ -281,7 +281,7 @@ impl Execution {
     fn inject(&mut self, step: &Step, targets: Vec<NodeName>, context: &mut Context<'_>) {
         let Some(mut planned) = step.fault(targets, &context.view.members) else { return };
         planned.detail[SCENARIO] = self.scenario.name.clone().into();
-        planned.planned = [context.now, context.now + self.longest_fault(context)].map(nanoseconds);
+        planned.planned = Some([context.now, context.now + self.longest_fault(context)].map(nanoseconds));
 
         let fault = Fault::ordered(&planned, self.step, step.nodes.clone(), context);
         if !self.has_room_for(&fault, context) {

@@ -11,6 +11,7 @@ mod variants;
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
+use growler_plan::site::Site;
 use rand::rngs::ChaCha8Rng;
 
 use self::aim::{Aim, Attempt, Situation};
@@ -19,7 +20,6 @@ use super::disk_scenarios::crash_kind;
 use super::omission::{Obstacle, Omission};
 use super::settings::ScenarioSettings;
 use super::step::{Scenario, ScenarioOutcome};
-use crate::cluster::site::Site;
 use crate::fault::properties::Property;
 use crate::planner::Episodes;
 

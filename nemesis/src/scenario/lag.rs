@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use growler_plan::site::{CrashPoint, Moment};
 use rand::RngExt;
 use rand::rngs::ChaCha8Rng;
 
@@ -13,7 +14,6 @@ use super::settings::ScenarioSettings;
 use super::step::Role::{Follower, Lagging, Leader};
 use super::step::Until::{LongLag, Serving, Writes};
 use super::step::{Scenario, Step};
-use crate::cluster::site::{CrashPoint, Moment};
 
 pub(super) const LONG_LAG: DrawnScenario = DrawnScenario {
     name: "long-lag",

@@ -2,12 +2,9 @@
 
 use std::time::Duration;
 
+use growler_plan::site::Site;
+use growler_plan::{Change, FaultEntry, NodeName};
 use serde_json::Value;
-
-use crate::cluster::NodeName;
-use crate::cluster::site::Site;
-use crate::fault::membership::Change;
-use crate::plan::PlannedFault;
 
 /// Counts the faults of one scenario.
 pub(crate) type FaultNumber = usize;
@@ -55,7 +52,7 @@ pub enum Observation {
 }
 
 impl Observation {
-    pub(crate) fn injected(number: FaultNumber, fault: &PlannedFault) -> Self {
+    pub(crate) fn injected(number: FaultNumber, fault: &FaultEntry) -> Self {
         Self::Injected {
             fault: number,
             kind: fault.fault.clone(),
@@ -117,7 +114,7 @@ pub struct ScenarioProgress {
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) enum Command {
     /// Its planned end is only an estimate.
-    Inject(FaultNumber, Box<PlannedFault>),
+    Inject(FaultNumber, Box<FaultEntry>),
     Heal(FaultNumber),
     Witness(WitnessOrder),
     Mix(LoadMix),

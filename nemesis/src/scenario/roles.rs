@@ -1,11 +1,11 @@
 //! Which nodes have which role during one scenario.
 
+use growler_plan::NodeName;
 use rand::rngs::ChaCha8Rng;
 use rand::seq::{IndexedRandom, SliceRandom};
 
 use super::step::{Nodes, Role};
 use super::view::View;
-use crate::cluster::NodeName;
 use crate::stage::minority;
 
 #[derive(Debug)]

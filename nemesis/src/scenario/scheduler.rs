@@ -4,6 +4,7 @@
 
 use std::time::Duration;
 
+use growler_plan::FaultFacts;
 use rand::SeedableRng;
 use rand::rngs::ChaCha8Rng;
 
@@ -20,7 +21,6 @@ use super::settings::ScenarioSettings;
 use super::step::{Scenario, ScenarioOutcome};
 use super::topology::{Leadership, Topology};
 use super::view::View;
-use crate::fault::facts::FaultFacts;
 use crate::planner::Episodes;
 
 /// The random stream of roles and chains, separate from that of the episodes.

@@ -5,19 +5,17 @@ mod duration_text;
 use std::fmt;
 use std::time::Duration;
 
+use growler_plan::site::CrashPoint;
+use growler_plan::{CRASH_POINT, FaultEntry, NodeName, REACHED_BY, SCENARIO, WAIT_MS};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use crate::cluster::site::CrashPoint;
-use crate::cluster::{ClockSetting, NodeName};
-use crate::fault::process::crash_point::{self, CRASH_POINT, REACHED_BY, WAIT_MS};
+use crate::cluster::ClockSetting;
+use crate::fault::process::crash_point;
 use crate::fault::properties::Property;
-use crate::fault::registry::{build, kinds::CLOCK, kinds::PARTITION};
+use crate::fault::registry::build;
+use crate::fault::registry::kinds::{CLOCK, PARTITION};
 use crate::network::grudge::{complete, isolate, merge};
-use crate::plan::PlannedFault;
-
-/// The field of a fault's detail that names its scenario.
-pub const SCENARIO: &str = "scenario";
 
 /// The jump of a clock fault without a detail.
 const REWIND_NS: i64 = -30_000_000_000;
@@ -241,7 +239,7 @@ impl Scenario {
     ///
     /// # Errors
     /// The first step that cannot run, and why.
-    pub fn possible_faults(&self, nodes: &[NodeName]) -> Result<Vec<PlannedFault>, String> {
+    pub fn possible_faults(&self, nodes: &[NodeName]) -> Result<Vec<FaultEntry>, String> {
         if self.kinds().next().is_none() || self.repeat == Some(0) {
             return Err("it injects no fault".to_owned());
         }
@@ -321,14 +319,14 @@ impl Step {
     }
 
     /// The fault that it injects on these targets, among all these nodes.
-    pub(crate) fn fault(&self, targets: Vec<NodeName>, nodes: &[NodeName]) -> Option<PlannedFault> {
+    pub(crate) fn fault(&self, targets: Vec<NodeName>, nodes: &[NodeName]) -> Option<FaultEntry> {
         let kind = self.inject.clone()?;
         let mut detail = self.detail.as_object().cloned().unwrap_or_default();
 
         if kind == PARTITION.name && !detail.contains_key("grudge") && !targets.is_empty() {
             let mut rest: Vec<_> = nodes.iter().filter(|node| !targets.contains(node)).cloned().collect();
             if self.detail["clients"] == true {
-                rest.push(crate::cluster::CLIENTS.to_owned());
+                rest.push(growler_plan::CLIENTS.to_owned());
             }
             let grudge = match targets.len() == nodes.len() {
                 true => {
@@ -345,10 +343,10 @@ impl Step {
                 targets.iter().map(|node| (node, serde_json::json!(back))).collect(),
             );
         }
-        Some(PlannedFault { fault: kind, targets, detail: detail.into(), ..PlannedFault::default() })
+        Some(FaultEntry { fault: kind, targets, detail: detail.into(), ..FaultEntry::default() })
     }
 
-    fn possible_fault(&self, earlier: &[Self], nodes: &[NodeName]) -> Result<Option<PlannedFault>, String> {
+    fn possible_fault(&self, earlier: &[Self], nodes: &[NodeName]) -> Result<Option<FaultEntry>, String> {
         self.check(earlier)?;
 
         let targets = match &self.nodes {

@@ -39,9 +39,7 @@ impl Outcome {
     }
 
     fn longest_fault(&self) -> Duration {
-        Duration::from_nanos(
-            self.faults.iter().map(|fault| fault.planned[1] - fault.planned[0]).max().unwrap(),
-        )
+        Duration::from_nanos(self.faults.iter().map(|fault| fault.due()[1] - fault.due()[0]).max().unwrap())
     }
 
     fn count(&self, kind: &str) -> usize {
@@ -152,7 +150,7 @@ fn every_kind_gets_its_turn_within_a_given_time() {
                 "{seconds} s: {:?}",
                 outcome.faults
             );
-            assert!(outcome.faults.iter().all(|fault| fault.planned[1] < nanoseconds(seconds * SECOND)));
+            assert!(outcome.faults.iter().all(|fault| fault.due()[1] < nanoseconds(seconds * SECOND)));
             assert_eq!(outcome.scenarios[0].name, "isolate-leader");
         }
     }

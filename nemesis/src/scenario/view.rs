@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use growler_plan::{Change, NodeName};
+
 use super::messages::{LoadState, Observation, Served};
-use crate::cluster::NodeName;
-use crate::fault::membership::Change;
 
 /// A server may name a new partition in each response.
 const PARTITIONS_MAX: usize = 1024;

@@ -5,10 +5,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join;
+use growler_plan::NodeName;
 
 use super::{FaultId, Hold, Stage};
 use crate::cluster::trap::{CrashPoints, Trap};
-use crate::cluster::{Cluster, ClusterError, NodeName, ProcessState, Processes};
+use crate::cluster::{Cluster, ClusterError, ProcessState, Processes};
 
 /// How often a crash looks for the process of a start that it interrupts.
 const LOOK_EVERY: Duration = Duration::from_millis(5);

@@ -8,13 +8,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
+use growler_plan::NodeName;
+use growler_plan::undone::Undone;
 use parking_lot::Mutex;
 
 use super::{Capability, FaultId, Stage};
-use crate::cluster::undone::Undone;
-use crate::cluster::{
-    ClusterError, Corruption, DiskErrors, DiskEvent, Disks, NodeName, ProcessState, Processes,
-};
+use crate::cluster::{ClusterError, Corruption, DiskErrors, DiskEvent, Disks, ProcessState, Processes};
 
 /// The holds on all disks.
 #[derive(Debug, Default)]

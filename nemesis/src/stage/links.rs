@@ -3,8 +3,10 @@
 
 use std::collections::BTreeMap;
 
+use growler_plan::Grudge;
+
 use super::{Capability, FaultId, Stage};
-use crate::cluster::{ClusterError, Flaw, Grudge, Impairment, Impairments, Network};
+use crate::cluster::{ClusterError, Flaw, Impairment, Impairments, Network};
 use crate::network::grudge::{directions, merge};
 
 /// The holds on links, by fault.

@@ -3,11 +3,12 @@
 use std::collections::BTreeSet;
 
 use futures_util::future::join_all;
+use growler_plan::NodeName;
 use tokio::sync::MutexGuard;
 
 use super::disks::Damage;
 use super::{Capability, FaultId, Stage};
-use crate::cluster::{ClusterError, DiskEvent, NodeName, ProcessState, Processes, Shutdown};
+use crate::cluster::{ClusterError, DiskEvent, ProcessState, Processes, Shutdown};
 
 /// How a fault holds a process.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

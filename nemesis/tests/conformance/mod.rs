@@ -7,7 +7,8 @@ use std::io::ErrorKind;
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
-use growler_nemesis::cluster::{CLIENTS, Grudge, Network};
+use growler_nemesis::cluster::Network;
+use growler_plan::{CLIENTS, Grudge};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::time::{sleep, timeout};

@@ -10,9 +10,10 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use async_trait::async_trait;
 pub(crate) use clock::clock;
 use growler_nemesis::cluster::{
-    ClockSetting, Clocks, Cluster, ClusterError, DiskErrors, DiskEvent, Disks, Grudge, Mishap, Mishaps,
-    Network, NodeName, ProcessState, Processes, Requests, Roles, Shutdown,
+    ClockSetting, Clocks, Cluster, ClusterError, DiskErrors, DiskEvent, Disks, Mishap, Mishaps, Network,
+    ProcessState, Processes, Requests, Roles, Shutdown,
 };
+use growler_plan::{Grudge, NodeName};
 use parking_lot::Mutex;
 
 /// Which things do not work.

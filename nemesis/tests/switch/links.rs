@@ -6,10 +6,12 @@ use std::process::Command;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use growler_nemesis::cluster::{Grudge, Impairments, Network};
+use growler_nemesis::cluster::{Impairments, Network};
+use growler_nemesis::fault;
 use growler_nemesis::network::switch::{SwitchNetwork, probe};
+use growler_nemesis::roster::Roster;
 use growler_nemesis::stage::Stage;
-use growler_nemesis::{PlannedFault, fault};
+use growler_plan::{FaultEntry, Grudge};
 use serde_json::{Value, json};
 
 use crate::rig::{Rig, SOON, grudge, soon, udp};
@@ -167,11 +169,11 @@ pub(crate) async fn each_impairment_shows_in_datagrams_and_counters() {
 }
 
 fn build(id: usize, kind: &str, detail: Value) -> Result<Box<dyn fault::Fault>, String> {
-    let planned = PlannedFault {
+    let planned = FaultEntry {
         fault: kind.to_owned(),
         targets: vec!["n2".to_owned()],
         detail,
-        ..PlannedFault::default()
+        ..FaultEntry::default()
     };
     fault::build(id, &planned).map(|(_, fault)| fault)
 }
@@ -189,7 +191,7 @@ pub(crate) async fn overlapping_packet_faults_have_evidence_and_heal() {
     }
     let rig = Arc::new(Rig::new().await);
     let (n1, n2) = (rig.udp(1), rig.udp(2));
-    let stage = Stage::new(rig.clone(), Arc::new(|| 0));
+    let stage = Stage::new(rig.clone(), Roster::of(&*rig), Arc::new(|| 0));
     let mut loss = build(0, "packet", json!({ "links": links, "loss": 1 })).unwrap();
     let mut copies = build(1, "packet", json!({ "links": links, "duplicate": 1 })).unwrap();
     loss.inject(&stage).await.unwrap();
@@ -212,7 +214,7 @@ pub(crate) async fn overlapping_packet_faults_have_evidence_and_heal() {
 pub(crate) async fn client_traffic_is_no_evidence_of_a_fault_between_nodes() {
     let rig = Arc::new(Rig::new().await);
     let (client, n1, _n2) = (udp(Ipv4Addr::UNSPECIFIED, 0), rig.udp(1), rig.udp(2));
-    let stage = Stage::new(rig.clone(), Arc::new(|| 0));
+    let stage = Stage::new(rig.clone(), Roster::of(&*rig), Arc::new(|| 0));
     for (kind, counter) in [("partition", "bytes_dropped"), ("delay", "bytes_delayed")] {
         let on = |links: Value| json!({ "grudge": links, "links": links, "delay_ms": 1 });
         let mut both = build(0, kind, on(json!({ "n2": ["n1", "clients"] }))).unwrap();

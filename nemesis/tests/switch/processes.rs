@@ -5,7 +5,7 @@ use std::net::TcpListener;
 use std::path::PathBuf;
 
 use growler_nemesis::cluster::{Network, Processes};
-use growler_nemesis::{LocalProcesses, NodeCommand};
+use growler_nemesis::process::{LocalProcesses, NodeCommand};
 use nix::mount::{MsFlags, mount, umount};
 use serde_json::json;
 

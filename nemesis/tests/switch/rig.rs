@@ -6,8 +6,9 @@ use std::process::{Command, Stdio};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use growler_nemesis::cluster::{Cluster, Grudge, Network, NodeName};
+use growler_nemesis::cluster::{Cluster, Network};
 use growler_nemesis::network::switch::SwitchNetwork;
+use growler_plan::{Grudge, NodeName};
 use nix::sched::{CloneFlags, setns};
 use serde_json::Value;
 

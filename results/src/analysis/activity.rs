@@ -3,11 +3,11 @@
 use std::collections::BTreeMap;
 
 use growler_checker::collections::histogram::Histogram;
+use growler_plan::Plan;
 
 use super::availability::{Availability, AvailabilitySum, availability};
 use crate::files::contents::Contents;
 use crate::history::expected_rejections::ExpectedRejections;
-use crate::plan::PlanFile;
 use crate::series::{FunctionCounts, Series, SeriesSum, bucket_for, count_by_function, series};
 
 /// A run's operations, summarized over time, by node and partition, and by function.
@@ -22,7 +22,7 @@ impl Activity {
     /// Summarizes a run of length `run_ns`. `disturbed` has the periods of faults and recoveries, in ns since the run began. The
     /// availability ignores clients that were deliberately pinned to one node.
     pub(crate) fn of(contents: &Contents<'_>, disturbed: &[(u64, u64)], run_ns: u64) -> Self {
-        let expected = contents.test.as_ref().map(|test| ExpectedRejections::of(test, &PlanFile::default()));
+        let expected = contents.test.as_ref().map(|test| ExpectedRejections::of(test, &Plan::default()));
         let expected = expected.unwrap_or_default();
 
         let mut functions = BTreeMap::new();

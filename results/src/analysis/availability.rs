@@ -17,15 +17,14 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use growler_checker::collections::collect_tree::CollectTree;
 use growler_checker::collections::index_sort::IndexSort;
-use growler_checker::history::Key;
+use growler_checker::history::{Key, Operation};
 use growler_checker::verdict::features::EXPIRY;
+use growler_plan::Plan;
 use rustc_hash::FxHashMap;
 
 use crate::files::test_file::Timings;
 use crate::history::requests::is_available;
-use crate::plan::PlanFile;
 use crate::text::words::counted_up;
-use growler_checker::history::Operation;
 
 const SECOND: u64 = 1_000_000_000;
 
@@ -105,11 +104,11 @@ impl Share {
 /// since the run began. A fault that was never healed lasts until `run_ns`. If no recovery was measured, the period ends with the
 /// heal.
 #[must_use]
-pub fn disturbances(plan: &PlanFile, timings: &Timings, run_ns: u64) -> Vec<(u64, u64)> {
+pub fn disturbances(plan: &Plan, timings: &Timings, run_ns: u64) -> Vec<(u64, u64)> {
     // A fault's window opens when its injection is complete, but requests fail from the moment that it begins.
     let faults = plan.faults.iter().filter_map(|fault| {
         let (start, end) = fault.window(run_ns)?;
-        Some((fault.planned.map_or(start, |(due, _)| due.min(start)), end))
+        Some((fault.planned.map_or(start, |[due, _]| due.min(start)), end))
     });
     let recoveries = timings.recoveries.iter().map(|r| {
         let end = r.recovered_ns.or(r.cut_short_ns).unwrap_or(r.deadline_ns);
@@ -280,11 +279,10 @@ pub(crate) fn overlaps(windows: &[(u64, u64)], from: u64, to: u64) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use growler_checker::history::{Event, EventType, Name, Process};
+    use growler_checker::history::{Event, EventType, Name, Process, pair};
     use serde_json::{Value, json};
 
     use super::*;
-    use growler_checker::history::pair;
 
     /// An operation with times in tenths of a second. `answer` is the partition that its response names; without one it is
     /// indeterminate.
@@ -355,7 +353,7 @@ mod tests {
 
     #[test]
     fn faults_and_recoveries_merge_into_disturbances() {
-        let plan: PlanFile = serde_json::from_value(json!({"faults": [
+        let plan: Plan = serde_json::from_value(json!({"faults": [
             {"fault": "kill", "planned": [8, 19], "actual": [10, 20], "outcome": "installed"},
             {"fault": "pause", "actual": [15, 30], "outcome": "installed"},
             {"fault": "clock", "actual": [50, null], "outcome": "indeterminate"},

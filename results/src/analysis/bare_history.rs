@@ -5,10 +5,10 @@ use std::collections::BTreeSet;
 use growler_checker::collections::collect_tree::CollectTree;
 use growler_checker::convergence::faults::Fault;
 use growler_checker::history::{Event, Process};
+use growler_plan::{FaultEntry, Plan};
 use serde_json::Value;
 
 use crate::history::timestamp::shift;
-use crate::plan::{FaultEntry, PlanFile};
 use crate::text::words::{clipped, join_and, seconds, unquoted};
 
 /// The most names of unknown faults in a note.
@@ -60,7 +60,7 @@ impl Shifted {
 /// Reconstructs the faults from the nemesis' events, with times relative to `origin_ns`. Returns a plan that holds the faults
 /// whose periods are known, if any, and a note for the reader if some cannot be shown because their times or ends are unknown.
 /// The faults carry no evidence that they took effect.
-pub(crate) fn faults(events: &[Event], origin_ns: u64) -> (Option<PlanFile>, Option<String>) {
+pub(crate) fn faults(events: &[Event], origin_ns: u64) -> (Option<Plan>, Option<String>) {
     let (known, unknown): (Vec<_>, Vec<_>) = growler_checker::convergence::faults::faults(events)
         .into_iter()
         .partition(|fault| fault.has_known_period);
@@ -75,10 +75,7 @@ pub(crate) fn faults(events: &[Event], origin_ns: u64) -> (Option<PlanFile>, Opt
         "growler cannot tell when some of the nemesis' faults ended, and does not show them: {}",
         join_and(&names, "and")
     );
-    (
-        (!faults.is_empty()).then(|| PlanFile { faults, ..PlanFile::default() }),
-        (!names.is_empty()).then_some(note),
-    )
+    ((!faults.is_empty()).then(|| Plan { faults, ..Plan::default() }), (!names.is_empty()).then_some(note))
 }
 
 /// Whether the events that begin and heal `faults` have real timestamps. The parser gives an event without one the time 0, or the
@@ -104,12 +101,8 @@ fn entry(fault: &Fault<'_>, events: &[Event], origin_ns: u64) -> FaultEntry {
     FaultEntry {
         fault: if f == "start" { "a fault" } else { f.trim_start_matches("start-") }.to_owned(),
         targets: targets.into_iter().flatten().map(unquoted).collect(),
-        detail: Value::Null,
-        planned: None,
         actual: Some((time_at(fault.begun), fault.healed.map(time_at))),
-        outcome: None,
-        reason: None,
-        evidence: Value::Null,
+        ..FaultEntry::default()
     }
 }
 

@@ -8,10 +8,10 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 
 use growler_checker::history::{Operation, Outcome};
 use growler_checker::verdict::collector::KEPT as FINDINGS_KEPT;
+use growler_plan::{FaultEntry, TOLD};
 
 use super::finding_context::SOON_NS;
 use crate::files::contents::Contents;
-use crate::plan::{FaultEntry, TOLD};
 use crate::text::words::{count, displayed};
 
 /// The significance level: the highest probability with which ordinary responses may have a trait as often as the wrong ones do.

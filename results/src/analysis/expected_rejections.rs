@@ -1,16 +1,17 @@
 //! Derives the rejections that a run with `leader-only` expects from its clients and its faults.
 
+use growler_plan::Plan;
+
 use super::availability::disturbances;
 use crate::files::recording::clients_of;
 use crate::files::test_file::TestFile;
 use crate::history::expected_rejections::ExpectedRejections;
-use crate::plan::PlanFile;
 
 impl ExpectedRejections {
     /// The rejections that a recorded run expects: those of clients that it deliberately pinned to one node, and any during a
     /// fault or the recovery from it. There are none if it pinned no clients.
     #[must_use]
-    pub fn of(test: &TestFile, plan: &PlanFile) -> Self {
+    pub fn of(test: &TestFile, plan: &Plan) -> Self {
         let clients = clients_of(Some(test));
         if clients.deliberate.is_empty() {
             return Self::default();
@@ -36,10 +37,7 @@ mod tests {
         let operations = pair(&events).unwrap();
 
         assert_eq!(Requests::of(&operations, clients_of(Some(&test))).count(), 1);
-        assert_eq!(
-            ExpectedRejections::of(&test, &PlanFile::default()).without_deliberate(&operations).len(),
-            1
-        );
+        assert_eq!(ExpectedRejections::of(&test, &Plan::default()).without_deliberate(&operations).len(), 1);
     }
 
     #[test]

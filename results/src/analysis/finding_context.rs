@@ -19,6 +19,7 @@ use growler_checker::finding::Facts;
 use growler_checker::finding::details::Details;
 use growler_checker::history::Operation;
 use growler_checker::verdict::Anomaly;
+use growler_plan::{FaultEntry, Plan, TOLD};
 
 use self::changes::Change;
 pub(crate) use self::moment::missed_write;
@@ -27,7 +28,6 @@ use crate::files::contents::Contents;
 use crate::files::leaders::Tenure;
 use crate::files::phase_kind::PhaseKind;
 use crate::narrative::{Step, tell};
-use crate::plan::{FaultEntry, PlanFile, TOLD};
 use crate::text::visible::visible;
 use crate::text::words::{displayed, duration, join_and, sentence_case};
 use crate::verdict::{Crash, RecoveryMiss, WHOLE};
@@ -176,7 +176,7 @@ impl<'a> Situation<'a> {
     /// Describes the file changes that the nodes' disks lost before the finding: one sentence for each fault that lost some,
     /// which names up to `named_max` changes, the rarest first.
     pub(crate) fn all_undone(&self, contents: &Contents<'_>, named_max: usize) -> Vec<String> {
-        if !self.crashes.iter().any(|crash| crash.has_undone(None)) {
+        if self.crashes.iter().all(|crash| crash.facts().undone.is_empty()) {
             return Vec::new();
         }
         let node =
@@ -271,7 +271,7 @@ impl<'a> Situation<'a> {
     fn scenario_clause(&self) -> Option<String> {
         let before = self.healed.first().filter(|_| self.active.is_empty()).map(|(fault, _)| fault);
         let names = self.active.iter().chain(before).filter_map(|fault| fault.facts().scenario);
-        let mut names: Vec<_> = names.map(|name| displayed(name, TITLE_CHARS_MAX)).collect();
+        let mut names: Vec<_> = names.map(|name| displayed(&name, TITLE_CHARS_MAX)).collect();
         names.dedup();
 
         Some(match names.as_slice() {
@@ -307,7 +307,7 @@ impl<'a> Situation<'a> {
 /// Describes the file changes that the disks lost just before an outage that began at `began_ns`. It is for outages that are not
 /// findings, and so have no `Situation`.
 #[must_use]
-pub fn undone_before_outage(plan: &PlanFile, began_ns: u64) -> Vec<String> {
+pub fn undone_before_outage(plan: &Plan, began_ns: u64) -> Vec<String> {
     let crashes = crashes::before_outage(plan.faults.iter(), began_ns);
     Rarity::among(plan.faults.iter()).sentences(&crashes, None, UNDONE_NAMED)
 }

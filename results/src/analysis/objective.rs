@@ -18,6 +18,7 @@ use std::str::FromStr;
 use growler_checker::finding::Note;
 use growler_checker::finding::facts::run::RunFacts;
 use growler_checker::history::Operation;
+use growler_plan::Plan;
 
 use self::goodput::add_goodput;
 use self::observations::{Beyond, Observations};
@@ -61,7 +62,7 @@ impl Assessment {
         objectives: &[Objective],
         operations: &[Operation<'_>],
         run: Option<(&TestFile, &RunEnd)>,
-        plan: Option<&PlanFile>,
+        plan: Option<&Plan>,
     ) -> Self {
         Self::of(objectives, Operations::Short(operations), run, plan)
     }
@@ -70,7 +71,7 @@ impl Assessment {
         objectives: &[Objective],
         operations: Operations<'_>,
         run: Option<(&TestFile, &RunEnd)>,
-        plan: Option<&PlanFile>,
+        plan: Option<&Plan>,
     ) -> Self {
         let test = run.map(|(test, _)| test);
         let performance = measure_all(operations, test, plan);
@@ -244,7 +245,7 @@ impl Operations<'_> {
         self,
         objectives: &[Objective],
         run: Option<(&TestFile, &RunEnd)>,
-        plan: Option<&PlanFile>,
+        plan: Option<&Plan>,
     ) -> Assessment {
         Assessment::of(objectives, self, run, plan)
     }

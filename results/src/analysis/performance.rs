@@ -15,6 +15,7 @@ use std::borrow::Cow;
 use std::ops::Range;
 
 use growler_checker::history::Operation;
+use growler_plan::Plan;
 
 pub(crate) use self::failures::failed_requests;
 pub(crate) use self::interference::Interference;
@@ -25,7 +26,6 @@ use crate::files::contents::{Contents, ReportError, open};
 use crate::files::run::RunFolder;
 use crate::files::test_file::TestFile;
 use crate::history::long::Operations;
-use crate::plan::PlanFile;
 pub use crate::verdict::figures::{Figure, Measurement, Metric, NEIGHBOUR_GROUPS, Performance, Scope, Unit};
 use crate::verdict::figures::{NOISY, QUIET, SURVIVOR};
 
@@ -35,7 +35,7 @@ use crate::verdict::figures::{NOISY, QUIET, SURVIVOR};
 pub fn measure(
     operations: &[Operation<'_>],
     test: Option<&TestFile>,
-    plan: Option<&PlanFile>,
+    plan: Option<&Plan>,
 ) -> Option<Performance> {
     measure_all(Operations::Short(operations), test, plan)
 }
@@ -43,7 +43,7 @@ pub fn measure(
 pub(crate) fn measure_all(
     operations: Operations<'_>,
     test: Option<&TestFile>,
-    plan: Option<&PlanFile>,
+    plan: Option<&Plan>,
 ) -> Option<Performance> {
     let load = Load::of(operations, test, plan)?;
     let mut performance = with_noise(&load, test, &load.period);
@@ -54,11 +54,7 @@ pub(crate) fn measure_all(
 }
 
 /// For each `surge` fault of a run, whether the rate of served requests recovered after it. Empty if no load ran.
-pub(crate) fn surge_outcomes(
-    operations: Operations<'_>,
-    test: &TestFile,
-    plan: &PlanFile,
-) -> Vec<SurgeOutcome> {
+pub(crate) fn surge_outcomes(operations: Operations<'_>, test: &TestFile, plan: &Plan) -> Vec<SurgeOutcome> {
     let has_surges = plan.faults.iter().any(|fault| fault.fault == surge::SURGE);
     let load = has_surges.then(|| Load::of(operations, Some(test), Some(plan))).flatten();
     load.map(|load| surge::surge_outcomes(&load, test, plan)).unwrap_or_default()

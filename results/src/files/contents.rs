@@ -12,6 +12,7 @@ use std::sync::OnceLock;
 use growler_checker::anomaly::Anomaly;
 use growler_checker::finding::{Facts, Finding, Note};
 use growler_checker::history::{Event, History, Operation, PairError};
+use growler_plan::{FaultEntry, Plan};
 use serde::de::DeserializeOwned;
 
 use crate::compat::old_runs;
@@ -24,7 +25,6 @@ use crate::files::run::{RunError, RunFolder, real};
 use crate::files::test_file::{Phase, Recovery, TestFile};
 use crate::history::ReadError;
 use crate::history::long::{Excerpt, LongHistory, Operations};
-use crate::plan::{FaultEntry, PlanFile};
 use crate::text::proof::shown_proof;
 use crate::verdict::{Crash, OpCounts, Results, RunEnd};
 
@@ -64,7 +64,7 @@ pub(crate) enum FaultSource {
 #[derive(Debug, Default)]
 pub(crate) struct Contents<'h> {
     pub(crate) test: Option<TestFile>,
-    pub(crate) plan: Option<PlanFile>,
+    pub(crate) plan: Option<Plan>,
     pub(crate) fault_source: FaultSource,
     pub(crate) results: Option<Results>,
     pub(crate) exchanges: Option<ExchangesFile>,

@@ -9,9 +9,10 @@ use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
 
+use growler_plan::check_time;
+
 use crate::files::run::folder_name;
 use crate::files::run_file;
-use crate::history::timestamp;
 use crate::text::redaction::known::masked_output;
 use crate::text::secrets::redacted;
 use crate::text::visible::visible;
@@ -312,5 +313,5 @@ pub fn capture_time(log: &Path, offset: u64) -> Option<u64> {
 fn parse_time(line: &[u8]) -> Option<(u64, u64)> {
     let mut words = std::str::from_utf8(line).ok()?.split_ascii_whitespace();
     let (ns, length) = (words.next()?.parse().ok()?, words.next()?.parse().ok()?);
-    (words.next().is_none() && timestamp::check(ns).is_ok()).then_some((ns, length))
+    (words.next().is_none() && check_time(ns).is_ok()).then_some((ns, length))
 }

@@ -9,11 +9,12 @@ use std::collections::HashMap;
 use growler_checker::history::{
     Event, EventType, PairError, Process, contradicts, has_only_completions, pair,
 };
+use growler_plan::check_time;
 
 use super::edn::{ParseError, Position};
 use super::{independent, kafka};
+use crate::history::ReadHistory;
 use crate::history::limits::Allowance;
-use crate::history::{ReadHistory, timestamp};
 
 /// Collects events in the order of the file.
 #[derive(Debug, Default)]
@@ -107,7 +108,7 @@ impl Collector {
             ));
         }
         event.time = optional.time.or(before.map(|before| before.time)).unwrap_or(0);
-        timestamp::check(event.time).map_err(|reason| ParseError::new(at, reason))?;
+        check_time(event.time).map_err(|reason| ParseError::new(at, reason))?;
         self.name_process(&mut event, optional.process, at)?;
         self.rewinds.extend(optional.rewinds.then_some(self.lines.len()));
         self.lines.push(u32::try_from(at.line).unwrap_or(u32::MAX));

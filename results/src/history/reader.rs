@@ -16,12 +16,12 @@ use std::thread;
 
 use blocks::End;
 use growler_checker::history::Event;
+use growler_plan::check_time;
 use parse::Pipeline;
 
 use super::limits::Limits;
 use super::read_error::ReadError;
 use super::source::{Source, skip_bom};
-use crate::history::timestamp;
 
 /// A history as read.
 #[derive(Debug, Clone, Default, PartialEq)]
@@ -127,7 +127,7 @@ pub(crate) fn fill_indexes_and_times(
 ) -> Result<(), (usize, String)> {
     let mut before = before.map(|event| (event.index, event.time));
     for (at, event) in events.iter_mut().enumerate() {
-        timestamp::check(event.time).map_err(|reason| (at, reason))?;
+        check_time(event.time).map_err(|reason| (at, reason))?;
         if let Some((index, time)) = before {
             if event.index == 0 && index < u64::MAX {
                 event.index = index + 1;

@@ -10,18 +10,18 @@ mod links;
 mod markers;
 mod table;
 
+use growler_plan::{FaultEntry, FaultOutcome};
+use links::Link;
+pub(super) use links::node_logs;
 use serde::Serialize;
+use table::Table;
 
 use crate::analysis::finding_context::{Leadership, Situation};
 use crate::files::contents::Contents;
 use crate::narrative::fault_sentence;
-use crate::plan::{FaultEntry, FaultOutcome};
 use crate::text::visible::visible;
 use crate::text::words::{clipped, displayed, duration, seconds};
 use crate::verdict::Crash;
-use links::Link;
-pub(super) use links::node_logs;
-use table::Table;
 
 pub(super) const STYLE: &str = include_str!("page/cause.css");
 

@@ -1,10 +1,10 @@
 //! What the report adds to the summary at its top: the start, the versions, and the figures in large type.
 
 use growler_checker::verdict::Validity;
+use growler_plan::Plan;
 use serde::Serialize;
 
 use crate::files::contents::Contents;
-use crate::plan::PlanFile;
 use crate::text::words::{count, moment};
 use crate::verdict::figures::{Metric, Performance, Scope};
 
@@ -51,7 +51,7 @@ fn figures(contents: &Contents<'_>, performance: Option<&Performance>) -> Vec<Fi
         figures.push(Figure { name: "checks", value: count(results.checks.len() as u64), note });
     }
     // The faults of a bare history have no outcomes.
-    let has_outcomes = |plan: &&PlanFile| plan.faults.iter().any(|fault| fault.outcome.is_some());
+    let has_outcomes = |plan: &&Plan| plan.faults.iter().any(|fault| fault.outcome.is_some());
     if let Some(plan) = contents.plan.as_ref().filter(has_outcomes) {
         let (installed, made, kinds) = plan.took_effect();
         let note = if kinds.is_empty() { "none took effect".to_owned() } else { kinds.join(", ") };

@@ -13,17 +13,17 @@ mod upright;
 
 use std::collections::BTreeMap;
 
+use contradiction::Contradiction;
 use growler_checker::collections::index_sort::IndexSort;
 use growler_checker::finding::Facts;
 use growler_checker::finding::details::Details;
 use growler_checker::verdict::Anomaly;
 use serde::Serialize;
+use upright::Upright;
 
 use super::axis::{TimeTick, rounded};
 use crate::analysis::finding_context::title;
 use crate::narrative::{Step, Story};
-use contradiction::Contradiction;
-use upright::Upright;
 
 const GUTTER: f64 = 92.0;
 const LANE: f64 = 46.0;
@@ -385,10 +385,10 @@ fn ticks(story: &Story<'_>, positions: &[(Mark, u64, f64)], stretch: f64, end: f
 #[cfg(test)]
 mod tests {
     use growler_checker::history::{Event, EventType, Process};
+    use growler_plan::Plan;
     use serde_json::json;
 
     use super::*;
-    use crate::plan::PlanFile;
 
     fn event(index: u64, process: u64, kind: EventType, time: u64) -> Event {
         Event { index, time, ..Event::new(Process::Client(process), kind, "write", json!(process)) }
@@ -403,7 +403,7 @@ mod tests {
             event(3, 1, EventType::Invoke, 9_000_000_000),
             event(4, 1, EventType::Ok, 9_000_000_001),
         ];
-        let plan: PlanFile = serde_json::from_value(
+        let plan: Plan = serde_json::from_value(
             json!({"faults": [{"fault": "kill", "targets": ["n1"], "actual": [7, null], "outcome": "installed"}]}),
         )
         .unwrap();

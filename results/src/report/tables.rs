@@ -6,6 +6,7 @@ use growler_checker::collections::collect_tree::CollectTree;
 use growler_checker::collections::index_sort::IndexSort;
 use growler_checker::model::descriptor::ModelKind;
 use growler_checker::verdict::CheckResult;
+use growler_plan::FaultEntry;
 use minijinja::value::Serde;
 use minijinja::{Value, context};
 use serde_json::Value as Json;
@@ -15,7 +16,6 @@ use super::{convergence, copies};
 use crate::analysis::availability::{Availability, Part};
 use crate::files::contents::Contents;
 use crate::files::test_file::{PartRecovery, Recovery, TestFile};
-use crate::plan::FaultEntry;
 use crate::series::FunctionCounts;
 use crate::text::words::{count, counted_up, duration, join_and, seconds, share, unquoted};
 use crate::verdict::counts_by_name;
@@ -78,7 +78,7 @@ fn fault(fault: &FaultEntry) -> Value {
         kind => &fault.fault,
         targets => format!("{}{}", join_and(&fault.targets, "and"), fault.reach()),
         detail => in_words(&fault.detail),
-        planned => fault.planned.map_or_else(|| "–".to_owned(), |(from, to)| window(from, Some(to))),
+        planned => fault.planned.map_or_else(|| "–".to_owned(), |[from, to]| window(from, Some(to))),
         actual => fault.actual.map_or_else(|| "–".to_owned(), |(from, to)| window(from, to)),
         start_ns => fault.actual.map(|(from, _)| from),
         outcome => outcome_name(fault),

@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 
 use growler_checker::collections::index_sort::IndexSort;
+use growler_plan::{FaultEntry, FaultOutcome, TOLD};
 use minijinja::value::Serde;
 use minijinja::{Value, context};
 
@@ -18,7 +19,6 @@ use crate::files::contents::Contents;
 use crate::files::leaders::Tenure;
 use crate::files::test_file::{Outage, Phase};
 use crate::narrative::fault_sentence;
-use crate::plan::{FaultEntry, FaultOutcome, TOLD};
 use crate::series::Series;
 use crate::text::visible::visible;
 use crate::text::words::{duration, grouped, seconds};
@@ -153,7 +153,7 @@ fn outage(outage: &Outage, axis: Axis) -> Value {
 /// its planned time, with `active` false. Annotations from `growler mark` are omitted.
 fn fault_tracks(contents: &Contents<'_>, axis: Axis) -> Value {
     let windows = contents.faults().filter(|fault| fault.fault != TOLD).filter_map(|fault| {
-        let (from, to) = fault.window(axis.run_ns).or(fault.planned)?;
+        let (from, to) = fault.window(axis.run_ns).or(fault.planned.map(Into::into))?;
         let words: Vec<_> =
             fault.particular().into_iter().chain(fault.targets.iter().map(String::as_str)).collect();
         let window = context! {

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 use growler_checker::collections::collect_tree::CollectTree;
+use growler_plan::{FaultOutcome, Plan, TOLD};
 use jiff::Timestamp;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -15,7 +16,6 @@ pub use crate::files::directory::Kind;
 use crate::files::directory::start_in_name;
 use crate::files::run::{RunError, read_json};
 use crate::files::test_file::TestFile;
-use crate::plan::{FaultOutcome, PlanFile, TOLD};
 use crate::suite::SuiteFile;
 use crate::text::words::clipped;
 use crate::verdict::{Results, Verdict, counts_by_name};
@@ -111,7 +111,7 @@ impl Entry {
 
     fn read_run(&mut self, path: &Path) {
         let test: Option<TestFile> = self.file(path, "test.json");
-        if let Some(plan) = self.file::<PlanFile>(path, "plan.json") {
+        if let Some(plan) = self.file::<Plan>(path, "plan.json") {
             let faults = plan.faults.into_iter().filter(|fault| fault.outcome != Some(FaultOutcome::Skipped));
             self.faults = faults.map(|fault| fault.fault).filter(|kind| kind != TOLD).collect_tree();
         }

@@ -4,11 +4,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use growler_plan::Plan;
+
 use super::file::{Row, Run, SuiteFile};
 use super::folder::SuiteFolder;
 use crate::files::run::RunFolder;
 use crate::files::test_file::TestFile;
-use crate::plan::PlanFile;
 use crate::summary::data::under_faults;
 use crate::summary::diagnostic::Diagnostic;
 use crate::summary::diagnostics_file::DiagnosticsFile;
@@ -54,7 +55,7 @@ impl SuiteRuns {
         let has = |name: &str| folder.file(&format!("{relative}/{name}")).is_some();
 
         if has("plan.json")
-            && let Ok(Some(plan)) = directory.read_json::<PlanFile>(&directory.plan_json())
+            && let Ok(Some(plan)) = directory.read_json::<Plan>(&directory.plan_json())
         {
             let (_, _, kinds) = plan.took_effect();
             self.faults.get_or_insert_default().extend(kinds);

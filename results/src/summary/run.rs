@@ -4,6 +4,7 @@ use std::path::Path;
 
 use growler_checker::finding::{Note, NoteKind};
 use growler_checker::history::History;
+use growler_plan::{FaultEntry, TOLD};
 
 use super::data::{Fact, Summary, accepted_totals, under_faults};
 use super::diagnostic::Diagnostic;
@@ -17,7 +18,6 @@ use crate::files::phase_kind::PhaseKind;
 use crate::files::recording::Recording;
 use crate::files::run::RunFolder;
 use crate::files::test_file::TestFile;
-use crate::plan::{FaultEntry, TOLD};
 use crate::text::words::{counted, duration};
 use crate::verdict::{Results, Verdict};
 

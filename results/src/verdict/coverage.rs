@@ -8,10 +8,10 @@ use std::collections::BTreeMap;
 use growler_checker::collections::collect_tree::CollectTree;
 use growler_checker::history::{Event, EventType, Process};
 use growler_checker::sensitivity::Sensitivity;
+use growler_plan::{FaultEntry, FaultOutcome, Plan};
 use serde::{Deserialize, Serialize};
 
 use super::{Ending, Exposure, Refused};
-use crate::plan::{FaultEntry, FaultOutcome, PlanFile};
 use crate::text::words::{join_and, seconds, share};
 
 /// What a run covered, and its requirements. The number of `ok` operations comes from the history.
@@ -85,7 +85,7 @@ impl Coverage {
     #[must_use]
     pub fn of<S: AsRef<str>>(
         events: &[Event],
-        plan: &PlanFile,
+        plan: &Plan,
         functions: &[S],
         faults: &[S],
         min_ok: u64,
@@ -145,7 +145,7 @@ impl Coverage {
     }
 }
 
-fn fault_coverage(events: &[Event], plan: &PlanFile, kind: &str) -> FaultCoverage {
+fn fault_coverage(events: &[Event], plan: &Plan, kind: &str) -> FaultCoverage {
     FaultCoverage {
         installed: installed(plan, kind).filter_map(|f| f.window(u64::MAX)).count() as u64,
         invoked: invoked_during(events, plan, kind, None),
@@ -153,13 +153,13 @@ fn fault_coverage(events: &[Event], plan: &PlanFile, kind: &str) -> FaultCoverag
     }
 }
 
-fn installed<'p>(plan: &'p PlanFile, kind: &str) -> impl Iterator<Item = &'p FaultEntry> {
+fn installed<'p>(plan: &'p Plan, kind: &str) -> impl Iterator<Item = &'p FaultEntry> {
     plan.faults.iter().filter(move |f| f.fault == kind && f.outcome == Some(FaultOutcome::Installed))
 }
 
 /// Counts the invocations in `events` that happened while a fault of this kind was in effect. If `events` is a chunk of a long
 /// history, `earlier_ns` is the time of the last invocation in the earlier chunks.
-pub(super) fn invoked_during(events: &[Event], plan: &PlanFile, kind: &str, earlier_ns: Option<u64>) -> u64 {
+pub(super) fn invoked_during(events: &[Event], plan: &Plan, kind: &str, earlier_ns: Option<u64>) -> u64 {
     let invocations = events.iter().filter(|e| e.kind == EventType::Invoke && e.process != Process::Nemesis);
     let times = invocations.map(|e| e.time);
     let Some((first, last)) = times.clone().min().zip(times.clone().max()) else { return 0 };
@@ -167,7 +167,7 @@ pub(super) fn invoked_during(events: &[Event], plan: &PlanFile, kind: &str, earl
     let window = |fault: &FaultEntry| {
         let active = fault.window(u64::MAX).filter(|&(from, _)| from <= last)?;
         // The window of a fault with lasting effects extends to the next invocation, unless an earlier chunk had that.
-        if earlier_ns >= Some(active.0) { Some(active) } else { fault.tested_window(events) }
+        if earlier_ns >= Some(active.0) { Some(active) } else { fault.tested_window(times.clone()) }
     };
     let windows: Vec<_> = installed(plan, kind).filter_map(window).filter(|&(_, to)| to >= first).collect();
     times.filter(|time| windows.iter().any(|&(from, to)| (from..=to).contains(time))).count() as u64
@@ -175,10 +175,10 @@ pub(super) fn invoked_during(events: &[Event], plan: &PlanFile, kind: &str, earl
 
 #[cfg(test)]
 mod tests {
+    use growler_plan::NOT_REACHED;
     use serde_json::{Value, json};
 
     use super::*;
-    use crate::plan::NOT_REACHED;
 
     fn event(kind: EventType, f: &str, time: u64) -> Event {
         Event { time, ..Event::new(Process::Client(0), kind, f, Value::Null) }
@@ -186,7 +186,7 @@ mod tests {
 
     #[test]
     fn only_windows_with_evidence_and_operations_in_them_count() {
-        let plan: PlanFile = serde_json::from_value(json!({"faults": [
+        let plan: Plan = serde_json::from_value(json!({"faults": [
             {"fault": "kill", "actual": [100, 200], "outcome": "installed"},
             {"fault": "kill", "actual": [300, 400], "outcome": "indeterminate"},
             {"fault": "pause", "actual": [500, null], "outcome": "installed"},

@@ -3,6 +3,7 @@
 use growler_checker::accounting::final_coverage::RunCoverage;
 use growler_checker::history::{Event, EventType, History, Operation};
 use growler_checker::verdict::Dropped;
+use growler_plan::Plan;
 
 use super::contention::Exposure;
 use super::coverage::{Coverage, invoked_during};
@@ -10,7 +11,6 @@ use super::final_reads::Ending;
 use super::outcomes::Outcomes;
 use crate::history::expected_rejections::ExpectedRejections;
 use crate::history::long::{LongHistory, Operations};
-use crate::plan::PlanFile;
 
 /// The facts about a run that are needed to measure the coverage of its load.
 #[derive(Debug, Clone)]
@@ -18,7 +18,7 @@ pub struct LoadCoverage {
     /// When the set-up ended. Earlier operations are ignored.
     pub from_ns: u64,
     /// The faults as they happened.
-    pub plan: PlanFile,
+    pub plan: Plan,
     /// The workload's functions.
     pub functions: Vec<String>,
     /// The requested kinds of fault.

@@ -7,6 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use growler_plan::ExitKind;
 use serde::{Deserialize, Serialize};
 
 use super::busy_time::BusyPeriod;
@@ -252,29 +253,10 @@ pub struct Exit {
     pub returned: Option<Time>,
 }
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum ExitKind {
-    /// The host stayed up, and growler had started or restarted the node.
-    OfStartedNode,
-    /// The host stayed up, and somebody else had started the node.
-    OfForeignNode,
-    /// A stop had seemed to fail, and may have taken effect late.
-    AfterFailedStop,
-    /// The agent was lost too, as when a host is rebooted.
-    WithAgent,
-    /// No agent can say whether the node runs.
-    Unconfirmed,
-}
-
 impl Exit {
-    /// The best estimate of when the node exited: when it was last seen if no agent observed the exit, and otherwise when the
-    /// exit was noticed.
+    /// The best estimate of when the node exited.
     pub(super) fn time(&self) -> Time {
-        match self.kind {
-            ExitKind::WithAgent | ExitKind::Unconfirmed => self.last_seen,
-            _ => self.noticed,
-        }
+        self.kind.time(self.last_seen, self.noticed)
     }
 }
 

@@ -9,11 +9,10 @@ use growler_checker::convergence::availability::Availability;
 use growler_checker::convergence::lww::Lww;
 use growler_checker::convergence::set_full::SetFull;
 use growler_checker::convergence::staleness::Staleness;
-use growler_checker::history::Rules;
-use growler_checker::history::{Event, EventType, HistoryBuilder, Process};
+use growler_checker::history::{Event, EventType, HistoryBuilder, Process, Rules};
 use growler_checker::promise::checks_for;
 use growler_checker::verdict::{Budget, Check};
-use growler_results::plan::PlanFile;
+use growler_plan::Plan;
 use growler_results::verdict::{Judgement, OpCounts};
 use growler_results::{Results, RunFolder};
 use serde_json::{Value, json};
@@ -147,7 +146,7 @@ pub(super) fn run(out: &Path, evil: bool) -> RunFolder {
         "fault": names.of("partition"), "targets": [names.of("n3")], "outcome": "installed",
         "planned": [1_500_000, 3_500_000], "actual": [1_500_000, 3_500_000],
     }]});
-    let plan: PlanFile = serde_json::from_value(plan).unwrap();
+    let plan: Plan = serde_json::from_value(plan).unwrap();
     run.write_json(&run.plan_json(), &plan).unwrap();
     run
 }

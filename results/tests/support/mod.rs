@@ -9,8 +9,8 @@ use std::path::Path;
 use growler_checker::history::{Event, EventType, Number, Process, pair};
 use growler_checker::sensitivity::{Sensitivity, Tally};
 use growler_checker::verdict::{Anomaly, CheckResult, Validity};
+use growler_plan::Plan;
 use growler_results::RunFolder;
-use growler_results::plan::PlanFile;
 use growler_results::test_file::{PartRecovery, Phase, Recovery, SystemUnderTest, TestFile, Timings};
 use growler_results::verdict::{Coverage, Exposure, FailureReason, Judgement, OpCounts, Results, RunEnd};
 use serde_json::{Value, json};
@@ -53,7 +53,7 @@ pub(crate) fn run(out: &Path, operations: u64, violation: bool) -> RunFolder {
         checks[0].1 = broken(&mut events);
     }
     write_history(&run, &events);
-    let plan: PlanFile = serde_json::from_value(plan()).unwrap();
+    let plan: Plan = serde_json::from_value(plan()).unwrap();
     let test = test(operations);
     run.write_json(&run.plan_json(), &plan).unwrap();
     run.write_json(&run.test_json(), &test).unwrap();

@@ -3,8 +3,8 @@
 use std::ops::Range;
 use std::time::Duration;
 
-use growler_nemesis::PlannedFault;
 use growler_nemesis::scenario::step::Scenario;
+use growler_plan::FaultEntry;
 use serde_json::Value;
 
 use crate::clock::nanoseconds;
@@ -22,7 +22,7 @@ const WINDOW_MIN: u64 = SECOND / 2;
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) struct Candidate {
     /// Ordered by start. Times count from the start of the main phase, and `like` is an index into this list.
-    pub(crate) faults: Vec<PlannedFault>,
+    pub(crate) faults: Vec<FaultEntry>,
     /// As recorded, with times from the start of the main phase.
     pub(crate) scenarios: Vec<Scenario>,
     /// `--time`, which includes the warm-up. With scenarios, it may be only an estimate.
@@ -39,7 +39,7 @@ fn time_for(main_ns: u64) -> Duration {
 
 /// The faults at these indexes. One whose `like` names a removed fault keeps the nodes that it hit in the recorded
 /// run, and is removed too if it hit none.
-pub(super) fn select(faults: &[PlannedFault], indexes: &[usize]) -> Vec<PlannedFault> {
+pub(super) fn select(faults: &[FaultEntry], indexes: &[usize]) -> Vec<FaultEntry> {
     let (mut kept, mut sources) = (Vec::new(), Vec::new());
     for &index in indexes {
         let mut fault = faults[index].clone();
@@ -93,10 +93,10 @@ impl Candidate {
         let (mut episodes, mut end) = (Vec::<Range<usize>>::new(), 0);
         for (index, fault) in self.faults.iter().enumerate() {
             match episodes.last_mut() {
-                Some(episode) if fault.planned[0] <= end => episode.end = index + 1,
+                Some(episode) if fault.due()[0] <= end => episode.end = index + 1,
                 _ => episodes.push(index..index + 1),
             }
-            end = end.max(fault.planned[1]);
+            end = end.max(fault.due()[1]);
         }
         episodes
     }
@@ -112,15 +112,15 @@ impl Candidate {
         let mut moved = self.clone();
         let (mut previous_end, mut packed_end) = (0, None);
         for episode in self.episodes() {
-            let start = self.faults[episode.start].planned[0];
+            let start = self.faults[episode.start].due()[0];
             let gap = start.saturating_sub(previous_end);
-            previous_end = self.faults[episode.clone()].iter().map(|f| f.planned[1]).max().unwrap_or(start);
+            previous_end = self.faults[episode.clone()].iter().map(|f| f.due()[1]).max().unwrap_or(start);
             let kept: Vec<usize> = episode.filter(|index| indexes.contains(index)).collect();
             let Some(&first) = kept.first() else { continue };
-            let from = self.faults[first].planned[0];
+            let from = self.faults[first].due()[0];
             let to = packed_end.map_or(LEAD.min(from), |end: u64| end.saturating_add(gap));
             for index in kept {
-                let window = &mut moved.faults[index].planned;
+                let window = moved.faults[index].planned.get_or_insert_default();
                 *window = window.map(|at| at.saturating_sub(from).saturating_add(to));
                 packed_end = packed_end.max(Some(window[1]));
             }
@@ -130,7 +130,7 @@ impl Candidate {
 
     /// Ends soon after the last fault.
     pub(super) fn trimmed(&self) -> Self {
-        let end = self.faults.iter().map(|fault| fault.planned[1]).max();
+        let end = self.faults.iter().map(|fault| fault.due()[1]).max();
         let time = end.map_or(self.time, |end| time_for(end.saturating_add(TAIL)).min(self.time));
         Self { time, ..self.clone() }
     }
@@ -138,10 +138,10 @@ impl Candidate {
     /// With the run and every fault half as long. None if either is short already.
     pub(super) fn halved(&self) -> Option<Self> {
         let mut half = self.clone();
-        half.faults.iter_mut().for_each(|fault| fault.planned = fault.planned.map(|at| at / 2));
-        let end = half.faults.iter().map(|fault| fault.planned[1]).max().unwrap_or(0);
+        half.faults.iter_mut().for_each(|fault| fault.planned = Some(fault.due().map(|at| at / 2)));
+        let end = half.faults.iter().map(|fault| fault.due()[1]).max().unwrap_or(0);
         half.time = time_for(end).max(Duration::from_secs(nanoseconds(self.time).div_ceil(2 * SECOND)));
-        let is_long = |fault: &PlannedFault| fault.planned[1].saturating_sub(fault.planned[0]) >= WINDOW_MIN;
+        let is_long = |fault: &FaultEntry| fault.due()[1].saturating_sub(fault.due()[0]) >= WINDOW_MIN;
         (half.time < self.time && half.faults.iter().all(is_long)).then_some(half)
     }
 
@@ -203,7 +203,7 @@ mod tests {
     fn packing_keeps_overlaps_recovery_gaps_and_conditions() {
         assert_eq!(candidate().episodes(), [0..1, 1..4, 4..5]);
         let packed = candidate().packed(&[1, 2, 4]);
-        let windows: Vec<_> = packed.faults.iter().map(|f| f.planned.map(|at| at / SECOND)).collect();
+        let windows: Vec<_> = packed.faults.iter().map(|f| f.due().map(|at| at / SECOND)).collect();
         assert_eq!(windows, [[1, 7], [2, 3], [10, 12]]);
         assert_eq!(packed.time, Duration::from_secs(15));
         assert!(packed.faults[2].when.is_some());

@@ -11,9 +11,9 @@ use clap::Args;
 use growler_checker::anomaly::{NODE_CRASHED, NOT_RECOVERED, admits};
 use growler_checker::collections::index_sort::IndexSort;
 use growler_checker::verdict::Anomaly;
-use growler_nemesis::PlannedFault;
 use growler_nemesis::scenario::step::Scenario;
 use growler_nemesis::scenario::stored_plan::StoredPlan;
+use growler_plan::FaultEntry;
 use growler_results::files::directory::ResultDirectory;
 use growler_results::files::phase_kind::PhaseKind;
 use growler_results::files::recording::{Reading, Recording};
@@ -356,14 +356,14 @@ fn scenarios(plan: &StoredPlan, main_start_ns: u64) -> Vec<Scenario> {
 }
 
 /// The timed faults, without their outcomes, by start, and timed from the start of the main phase.
-fn faults(plan: &StoredPlan, main_start_ns: u64) -> Vec<PlannedFault> {
+fn faults(plan: &StoredPlan, main_start_ns: u64) -> Vec<FaultEntry> {
     let mut order: Vec<usize> = (0..plan.faults.len()).collect();
-    order.index_sort_by_key(|&i| plan.faults[i].planned[0]);
-    let planned = |fault: PlannedFault| PlannedFault {
+    order.index_sort_by_key(|&i| plan.faults[i].due()[0]);
+    let planned = |fault: FaultEntry| FaultEntry {
         planned: {
-            let [start, end] = fault.planned.map(|at| at.saturating_sub(main_start_ns));
+            let [start, end] = fault.due().map(|at| at.saturating_sub(main_start_ns));
             // `--plan` would take a plan of only such faults for one in seconds.
-            [start, if WRONG_UNIT_NS.contains(&end) { WRONG_UNIT_NS.end } else { end }]
+            Some([start, if WRONG_UNIT_NS.contains(&end) { WRONG_UNIT_NS.end } else { end }])
         },
         actual: None,
         outcome: None,

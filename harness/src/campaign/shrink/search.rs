@@ -309,7 +309,7 @@ fn scenario_guesses(original: &Candidate, findings: &[u64]) -> Vec<Candidate> {
 /// before the first finding.
 fn guesses(original: &Candidate, findings: &[u64]) -> Vec<Candidate> {
     let episodes = original.episodes();
-    let begun = |at: u64| episodes.partition_point(|episode| original.faults[episode.start].planned[0] <= at);
+    let begun = |at: u64| episodes.partition_point(|episode| original.faults[episode.start].due()[0] <= at);
     let first = findings.iter().min().copied();
     let mut guesses = Vec::new();
     if let Some(at) = first.filter(|at| begun(*at) == 0) {

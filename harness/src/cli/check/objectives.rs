@@ -4,10 +4,10 @@ use std::collections::BTreeSet;
 
 use anyhow::{anyhow, bail};
 use growler_checker::history::Operation;
+use growler_plan::Plan;
 use growler_results::history::long::Operations;
 use growler_results::objective::{Assessment, Objective};
 use growler_results::performance::{Metric, NEIGHBOUR_GROUPS, Scope};
-use growler_results::plan::PlanFile;
 use growler_results::{RecordedRun, TestFile};
 
 use crate::judge::Loaded;
@@ -51,7 +51,7 @@ pub(super) fn assess(
         }
         given => given.to_vec(),
     };
-    let plan = match run.folder.read_json::<PlanFile>(&run.folder.plan_json()) {
+    let plan = match run.folder.read_json::<Plan>(&run.folder.plan_json()) {
         Err(_) if objectives.is_empty() && run.end.coverage.faults.is_empty() => None,
         // The history can still be checked, but figures with the wrong fault windows would mislead.
         Err(_) if objectives.is_empty() && !run.end.coverage.faults.contains_key("surge") => {

@@ -10,9 +10,10 @@ use async_trait::async_trait;
 use growler_nemesis::cluster::lease::NodeLeases;
 use growler_nemesis::cluster::trap::CrashPoints;
 use growler_nemesis::cluster::{
-    Clocks, Cluster, ClusterError, CustomFaults, Disks, Membership, Mishap, Mishaps, Network, NodeName,
-    Placements, Processes, Requests, Roles, Splits,
+    Clocks, Cluster, ClusterError, CustomFaults, Disks, Membership, Mishap, Mishaps, Network, Placements,
+    Processes, Requests, Roles, Splits,
 };
+use growler_plan::NodeName;
 use growler_workloads::dynamodb::{ClientFactory, mishaps};
 
 /// What injects request faults: growler's own clients, or the proxies of external ones.

@@ -9,7 +9,7 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use growler_checker::dynamodb::error_class::ErrorClass;
 use growler_clock::Moment;
-use growler_nemesis::Roster;
+use growler_nemesis::roster::Roster;
 use growler_results::text::redaction::known::masked_output;
 use growler_results::verdict::errors::RequestError;
 use growler_workloads::workload::Service;

@@ -13,7 +13,7 @@ use std::fmt;
 use std::time::Duration;
 
 use growler_checker::history::{Event, EventType, Number, Process};
-use growler_nemesis::Plan;
+use growler_plan::{FaultEntry, Plan};
 use growler_results::objective::Objective;
 use growler_results::performance::{Figure, Metric, Scope};
 use growler_results::verdict::OPEN_MIN;
@@ -158,7 +158,7 @@ fn trials(successes: u64, share: f64) -> f64 {
 fn last_debut(plan: &Plan) -> Duration {
     let mut seen = std::collections::BTreeSet::new();
     let debuts = plan.faults.iter().filter(|fault| seen.insert(&fault.fault));
-    Duration::from_nanos(debuts.map(|fault| fault.planned[1]).max().unwrap_or(0))
+    Duration::from_nanos(debuts.map(|fault| fault.due()[1]).max().unwrap_or(0))
 }
 
 /// Estimates the fraction of a run's operations that are samples for an objective: those of its function, in its part of the
@@ -169,7 +169,7 @@ pub(crate) fn sampled_share(spec: &TestSpec, objective: &Objective) -> Option<f6
         return None;
     }
     let (time, plan) = (nanoseconds(spec.load.time), faults::plan(spec, nanoseconds(spec.load.warm_up)));
-    let mut windows: Vec<_> = plan.iter().flat_map(|plan| &plan.faults).map(|fault| fault.planned).collect();
+    let mut windows: Vec<_> = plan.iter().flat_map(|plan| &plan.faults).map(FaultEntry::due).collect();
     windows.sort_unstable();
     // Sum the time with an active fault, counting overlaps once.
     let (faulty, _) = windows.iter().fold((0, 0), |(sum, end): (u64, u64), [from, to]| {

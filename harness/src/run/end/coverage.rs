@@ -7,8 +7,8 @@
 
 use growler_checker::Evaluation;
 use growler_checker::finding::{Note, NoteKind};
+use growler_plan::Plan;
 use growler_results::files::phase_kind::PhaseKind;
-use growler_results::plan::PlanFile;
 use growler_results::verdict::load_coverage::LoadCoverage;
 use growler_results::verdict::{Coverage, Exposure, OPEN_MIN};
 use growler_workloads::dynamodb::outcome::is_refusal;
@@ -58,7 +58,7 @@ impl Ending {
 
     /// Reads `plan.json` back, so that the verdict depends on exactly what was stored. Returns an empty plan if the file is
     /// missing or unreadable.
-    pub(super) fn stored_plan(&self) -> PlanFile {
+    pub(super) fn stored_plan(&self) -> Plan {
         let folder = &self.run.folder;
         folder.read_json(&folder.plan_json()).ok().flatten().unwrap_or_default()
     }

@@ -6,14 +6,12 @@
 use std::time::Duration;
 
 use growler_checker::finding::{Note, NoteKind};
-use growler_nemesis::fault::facts::FaultFacts;
-use growler_nemesis::fault::membership::Change;
+use growler_nemesis::fault::outage::Outage;
 use growler_nemesis::fault::properties::Property;
-use growler_nemesis::run::Outage;
 use growler_nemesis::scenario::scheduler::ScenarioReport;
 use growler_nemesis::scenario::step::{Scenario, ScenarioOutcome};
 use growler_nemesis::scenario::topology::{Topology, may_have_one_leader};
-use growler_nemesis::{Outcome, Plan, PlannedFault};
+use growler_plan::{Change, FaultEntry, FaultOutcome, Plan};
 use growler_results::test_file::Disruptions;
 use growler_results::verdict::node_events::{NodeEvent, Time};
 use growler_results::verdict::nodes::failovers::FailoverCount;
@@ -51,7 +49,7 @@ impl FaultRecord<'_> {
 
         let sites = &self.scenarios.sites;
         disruptions.crash_points =
-            self.outages().filter(|(fault, _)| FaultFacts::of(fault).struck_site().is_some()).count() as u64;
+            self.outages().filter(|(fault, _)| fault.facts().strike().is_some()).count() as u64;
         disruptions.needs_crash_point = self.spec.faults.names_crash_point();
         disruptions.sites_struck = sites.iter().filter(|tally| tally.strikes > 0).count() as u64;
         disruptions.sites_seen = sites.iter().filter(|tally| tally.under_load).count() as u64;
@@ -93,9 +91,12 @@ impl FaultRecord<'_> {
     }
 
     /// The injected faults that made nodes unavailable, each with its actual start and end in nanoseconds since the run began.
-    fn outages(&self) -> impl Iterator<Item = (&PlannedFault, [u64; 2])> + Clone {
-        let installed = self.plan.faults.iter().filter(|fault| fault.outcome == Some(Outcome::Installed));
-        installed.filter(|fault| Outage::of(fault).is_some()).filter_map(|fault| Some((fault, fault.actual?)))
+    fn outages(&self) -> impl Iterator<Item = (&FaultEntry, [u64; 2])> + Clone {
+        let installed =
+            self.plan.faults.iter().filter(|fault| fault.outcome == Some(FaultOutcome::Installed));
+        installed
+            .filter(|fault| Outage::of(fault).is_some())
+            .filter_map(|fault| Some((fault, fault.completed()?)))
     }
 
     /// The start, in nanoseconds, of each kill that left all members dead at once.
@@ -119,10 +120,10 @@ impl FaultRecord<'_> {
     fn members(&self, at_ns: u64) -> Vec<String> {
         let mut members = self.spec.target.founders();
         let changes =
-            self.plan.faults.iter().filter(|fault| fault.actual.is_some_and(|[start, _]| start <= at_ns));
+            self.plan.faults.iter().filter(|fault| fault.actual.is_some_and(|(start, _)| start <= at_ns));
         for change in changes.filter(|fault| Property::UsesSpares.holds_for(&fault.fault)) {
             members.retain(|node| !change.targets.contains(node));
-            if FaultFacts::of(change).change != Some(Change::Leave) {
+            if change.facts().change != Some(Change::Leave) {
                 members.extend(change.targets.iter().cloned());
             }
         }
@@ -203,13 +204,13 @@ fn has_taken_effect(scenario: &Scenario, plan: &Plan) -> bool {
         Some(ScenarioOutcome::MaxUnavailable | ScenarioOutcome::NotLeader) => false,
         _ => {
             let [began, ended] = scenario.actual.unwrap_or_default();
-            let installed = plan.faults.iter().filter(|fault| fault.outcome == Some(Outcome::Installed));
-            installed.filter_map(|fault| fault.actual).any(|[start, _]| (began..ended).contains(&start))
+            let installed = plan.faults.iter().filter(|fault| fault.outcome == Some(FaultOutcome::Installed));
+            installed.filter_map(FaultEntry::completed).any(|[start, _]| (began..ended).contains(&start))
         }
     }
 }
 
-fn are_all_dead(members: &[String], kills: &[(&PlannedFault, u64)]) -> bool {
+fn are_all_dead(members: &[String], kills: &[(&FaultEntry, u64)]) -> bool {
     members.iter().all(|node| kills.iter().any(|(kill, _)| kill.targets.contains(node)))
 }
 

@@ -6,11 +6,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use growler_nemesis::PlannedFault;
 use growler_nemesis::run::scenarios::ScenarioHost;
 use growler_nemesis::scenario::messages::{
     LoadMix, LoadState, Observation, ScenarioProgress, Served, WitnessOrder,
 };
+use growler_plan::FaultEntry;
 use growler_results::verdict::node_events::{NodeEvent, Round, Time};
 use growler_results::verdict::nodes::failovers::FailoverCount;
 use parking_lot::Mutex;
@@ -131,7 +131,7 @@ impl ScenarioHost for Host {
         self.progress.show_scenario(Some(progress));
     }
 
-    fn fit(&mut self, fault: &mut PlannedFault) {
+    fn fit(&mut self, fault: &mut FaultEntry) {
         self.fit.apply(fault);
     }
 }

@@ -8,8 +8,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use growler_checker::finding::{Note, NoteKind};
-use growler_nemesis::Roster;
-use growler_nemesis::cluster::{Cluster, NodeName, ProcessState};
+use growler_nemesis::cluster::{Cluster, ProcessState};
+use growler_nemesis::roster::Roster;
+use growler_plan::NodeName;
 use growler_results::verdict::node_events::{NodeEvent, Period, Time};
 use rand::rngs::ChaCha8Rng;
 use rand::seq::IndexedRandom;

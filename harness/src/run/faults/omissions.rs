@@ -6,11 +6,11 @@
 
 use std::collections::BTreeSet;
 
-use growler_nemesis::cluster::site::DiskCall;
 use growler_nemesis::scenario::crash_sites::SiteTally;
 use growler_nemesis::scenario::omission::{Obstacle, Omission};
 use growler_nemesis::scenario::step::Until;
 use growler_nemesis::scenario::topology::{Topology, may_have_one_leader};
+use growler_plan::site::DiskCall;
 
 use crate::spec::TestSpec;
 use crate::spec::hint::proposal;

@@ -19,9 +19,10 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use growler_checker::history::Event;
-use growler_nemesis::cluster::NodeName;
-use growler_nemesis::run::{Observer, Outage};
+use growler_nemesis::fault::outage::Outage;
+use growler_nemesis::run::Observer;
 use growler_nemesis::stage::FaultId;
+use growler_plan::NodeName;
 use growler_workloads::dynamodb::exchange;
 use growler_workloads::workload::Executor;
 use parking_lot::Mutex;
@@ -30,10 +31,9 @@ use rand::{RngExt, SeedableRng};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
-use super::Load;
 use super::process_ids::Processes;
 use super::witnesses::Witnesses;
-use super::{followers, noise, readers, surge};
+use super::{Load, followers, noise, readers, surge};
 use crate::spec::TestSpec;
 
 /// The most clients of a burst.

@@ -5,8 +5,8 @@
 
 use std::sync::Arc;
 
-use growler_nemesis::Roster;
-use growler_nemesis::run::Outage;
+use growler_nemesis::fault::outage::Outage;
+use growler_nemesis::roster::Roster;
 use growler_nemesis::stage::FaultId;
 
 use super::Load;

@@ -10,7 +10,7 @@
 
 use std::collections::BTreeMap;
 
-use growler_nemesis::run::Outage;
+use growler_nemesis::fault::outage::Outage;
 use growler_nemesis::stage::FaultId;
 
 /// One in this many clients leaves a node that is cut off from its peers. The others stay to see what it serves alone.

@@ -15,12 +15,11 @@ use std::time::Duration;
 
 use growler_checker::history::Operation;
 use growler_checker::history::unsent::was_never_sent;
-use growler_nemesis::Plan;
+use growler_nemesis::fault::outage::Outage;
 use growler_nemesis::fault::properties::Property;
-use growler_nemesis::run::Outage;
 use growler_nemesis::stage::Capability;
+use growler_plan::Plan;
 use growler_results::history::long::Operations;
-use growler_results::plan::PlanFile;
 use growler_workloads::dynamodb::exchange;
 use growler_workloads::workload::{BACK_OFF, Invocation};
 use parking_lot::MutexGuard;
@@ -154,7 +153,7 @@ fn is_reached(reads: &[(u64, u64)], from: u64, to: u64) -> bool {
 /// nodes, so those are left out.
 pub(crate) fn unread_nodes(
     plan: &Plan,
-    written: &PlanFile,
+    written: &Plan,
     operations: Operations<'_>,
     backends: &[String],
 ) -> Option<String> {

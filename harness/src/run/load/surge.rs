@@ -11,9 +11,9 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use growler_nemesis::Plan;
 use growler_nemesis::cluster::LoadControl;
 use growler_nemesis::fault::properties::Property;
+use growler_plan::Plan;
 
 use super::{Crowd, Load};
 use crate::spec::TestSpec;
@@ -46,7 +46,7 @@ pub(crate) fn windows(plan: &Plan) -> impl Iterator<Item = [Duration; 2]> {
     plan.faults
         .iter()
         .filter(|fault| Property::RaisesLoad.holds_for(&fault.fault))
-        .map(|fault| fault.planned.map(Duration::from_nanos))
+        .map(|fault| fault.due().map(Duration::from_nanos))
 }
 
 /// The time at which the load should end: `planned`, or later if the run needs that to see whether goodput returns within

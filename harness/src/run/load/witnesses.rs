@@ -19,7 +19,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use growler_checker::history::EventType;
-use growler_nemesis::run::Outage;
+use growler_nemesis::fault::outage::Outage;
 use growler_nemesis::scenario::messages::WitnessOrder;
 use growler_workloads::dynamodb::exchange;
 use growler_workloads::workload::{BACK_OFF, Executor, Invocation, Service, Witness};

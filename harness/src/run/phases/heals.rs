@@ -6,8 +6,8 @@
 use std::collections::BTreeSet;
 
 use growler_nemesis::cluster::{ClusterError, ProcessState};
-use growler_nemesis::fault::facts::FaultFacts;
-use growler_nemesis::{NOT_REACHED, NemesisReport, Outcome, Plan};
+use growler_nemesis::run::NemesisReport;
+use growler_plan::{FaultOutcome, NOT_REACHED, Plan};
 use growler_results::verdict::node_events::{NodeEvent, Period, Time};
 use growler_results::visible::without_secrets;
 use tokio::task::JoinHandle;
@@ -52,7 +52,9 @@ impl Run {
 
     fn log_faults(&self, plan: &Plan) {
         for fault in &plan.faults {
-            let Some([from, until]) = fault.actual.map(|times| times.map(Time::from_ns)) else { continue };
+            let Some([from, until]) = fault.completed().map(|times| times.map(Time::from_ns)) else {
+                continue;
+            };
             let reach = reach::of(fault, &self.spec);
             let period = Period { from, until: Some(until) };
             self.node_log.append(NodeEvent::Fault { kind: fault.fault.clone(), reach, period });
@@ -82,7 +84,7 @@ impl Run {
 
     /// Prints why faults that were due were skipped, once for each kind and reason.
     fn say_skipped(&self, plan: &Plan) {
-        let skipped = plan.faults.iter().filter(|fault| fault.outcome == Some(Outcome::Skipped));
+        let skipped = plan.faults.iter().filter(|fault| fault.outcome == Some(FaultOutcome::Skipped));
         let reasons: BTreeSet<_> =
             skipped.filter_map(|fault| Some((&fault.fault, fault.reason.as_deref()?))).collect();
 
@@ -117,7 +119,7 @@ impl Run {
 
 /// When the heal of the node's last kill ended, if that heal failed to restart the node.
 fn failed_restart(node: &str, plan: &Plan) -> Option<Time> {
-    let all = plan.faults.iter().filter_map(|fault| Some((fault.actual?, FaultFacts::of(fault))));
+    let all = plan.faults.iter().filter_map(|fault| Some((fault.completed()?, fault.facts())));
     let kills = all.filter(|(_, facts)| facts.killed.contains(node));
     let ([_, healed], facts) = kills.max_by_key(|(times, _)| *times)?;
     facts.left_down.contains(node).then(|| Time::from_ns(healed))

@@ -11,8 +11,9 @@ use std::time::Duration;
 use growler_checker::history::{Event, EventType, Process};
 use growler_nemesis::cluster::NemesisEvent;
 use growler_nemesis::run::scenarios::run_scenarios;
+use growler_nemesis::run::{Nemesis, NemesisReport};
 use growler_nemesis::scenario::scheduler::ScenarioReport;
-use growler_nemesis::{Nemesis, NemesisReport, Plan};
+use growler_plan::Plan;
 use growler_results::verdict::node_events::{NodeEvent, Round};
 use tokio::task::JoinHandle;
 

@@ -11,7 +11,7 @@ use std::time::Duration;
 use anyhow::Context;
 use futures_util::future::join_all;
 use growler_checker::durability::Durability;
-use growler_nemesis::Nemesis;
+use growler_nemesis::run::Nemesis;
 use growler_workloads::workload::{Executor, Mode as ReadMode};
 use tokio::sync::watch;
 use tokio::task::{JoinHandle, JoinSet};

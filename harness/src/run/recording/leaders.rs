@@ -112,7 +112,8 @@ async fn poll(probe: &LeaderProbe, record: &Mutex<Record>) {
 
 #[cfg(test)]
 mod tests {
-    use growler_nemesis::cluster::{Cluster, NodeName};
+    use growler_nemesis::cluster::Cluster;
+    use growler_plan::NodeName;
     use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
 
     use super::*;

@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use anyhow::{Context, anyhow, bail};
 use growler_checker::history::{Event, EventType, Process};
-use growler_nemesis::{Outcome, PlannedFault, TOLD};
+use growler_plan::{FaultEntry, FaultOutcome, TOLD};
 use growler_results::history::Recorder;
 use growler_results::secrets::redacted;
 use parking_lot::Mutex;
@@ -63,7 +63,7 @@ struct Annotations {
     /// The next free index in the plan.
     next_index: Arc<AtomicUsize>,
     /// `None` once the run has taken them, so that no later mark is acknowledged.
-    annotations: Mutex<Option<BTreeMap<usize, PlannedFault>>>,
+    annotations: Mutex<Option<BTreeMap<usize, FaultEntry>>>,
 }
 
 impl Marks {
@@ -88,7 +88,7 @@ impl Marks {
     }
 
     /// Stops listening, ends the open intervals, and returns the annotations by their indexes in the plan.
-    pub(crate) fn end(self) -> BTreeMap<usize, PlannedFault> {
+    pub(crate) fn end(self) -> BTreeMap<usize, FaultEntry> {
         let mut annotations = self.heard.annotations.lock().take().unwrap_or_default();
         let open: Vec<_> = annotations.values().filter(|fault| fault.actual.is_none()).map(text_of).collect();
         for text in open {
@@ -105,7 +105,7 @@ impl Drop for Marks {
     }
 }
 
-fn text_of(fault: &PlannedFault) -> String {
+fn text_of(fault: &FaultEntry) -> String {
     fault.detail["text"].as_str().unwrap_or_default().to_owned()
 }
 
@@ -131,10 +131,10 @@ impl Annotations {
     fn record(
         &self,
         Mark { text, part }: &Mark,
-        annotations: &mut BTreeMap<usize, PlannedFault>,
+        annotations: &mut BTreeMap<usize, FaultEntry>,
     ) -> anyhow::Result<()> {
         let now = self.clock.now_ns();
-        let is_open = |fault: &PlannedFault| fault.actual.is_none() && text_of(fault) == *text;
+        let is_open = |fault: &FaultEntry| fault.actual.is_none() && text_of(fault) == *text;
         let open = annotations.iter().find(|(_, fault)| is_open(fault)).map(|(index, _)| *index);
         let at = match (part, open) {
             (Part::End, None) => bail!("no interval called `{text}` has begun in this run"),
@@ -142,18 +142,18 @@ impl Annotations {
             (Part::End, Some(at)) => at,
             (Part::Begin | Part::Moment, None) => {
                 let detail = json!({ "text": text });
-                let (outcome, evidence) = (Some(Outcome::Installed), json!({ "told": true }));
-                let planned = [now, now];
+                let (outcome, evidence) = (Some(FaultOutcome::Installed), json!({ "told": true }));
+                let planned = Some([now, now]);
                 let index = self.next_index.fetch_add(1, Ordering::Relaxed);
                 annotations.insert(
                     index,
-                    PlannedFault {
+                    FaultEntry {
                         fault: TOLD.to_owned(),
                         detail,
                         planned,
                         outcome,
                         evidence,
-                        ..PlannedFault::default()
+                        ..FaultEntry::default()
                     },
                 );
                 index
@@ -168,8 +168,8 @@ impl Annotations {
         }
         if let Some(fault) = annotations.get_mut(&at).filter(|_| *part != Part::Begin) {
             event(END_OF_MARK);
-            fault.planned[1] = now;
-            fault.actual = Some(fault.planned);
+            let [began, _] = fault.due();
+            (fault.planned, fault.actual) = (Some([began, now]), Some((began, Some(now))));
         }
         Ok(())
     }

@@ -6,8 +6,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use growler_nemesis::Roster;
-use growler_nemesis::plan::Outcome;
+use growler_nemesis::roster::Roster;
+use growler_plan::FaultOutcome;
 use growler_results::verdict::node_events::{NodeEvent, ProbeRequest};
 use growler_workloads::workload::{Mode, Service};
 use itertools::Itertools;
@@ -150,7 +150,7 @@ impl Run {
         let faults = self.notes.plan.iter().flat_map(|plan| &plan.faults);
         // A `request` fault acts in the clients, so it may name a node that gets no requests.
         let hits =
-            faults.filter(|fault| fault.outcome == Some(Outcome::Installed) && fault.fault != "request");
+            faults.filter(|fault| fault.outcome == Some(FaultOutcome::Installed) && fault.fault != "request");
         for target in hits.flat_map(|fault| &fault.targets) {
             services.remove(target);
         }

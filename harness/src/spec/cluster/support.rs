@@ -12,7 +12,10 @@ use super::{ClusterFile, Lifecycle};
 use crate::mechanism::Mechanism;
 
 pub(crate) fn needs(kind: &str) -> &'static [Capability] {
-    growler_nemesis::faults().iter().find(|fault| fault.name == kind).map_or(&[], |fault| fault.needs)
+    growler_nemesis::fault::registry::faults()
+        .iter()
+        .find(|fault| fault.name == kind)
+        .map_or(&[], |fault| fault.needs)
 }
 
 impl ClusterFile {

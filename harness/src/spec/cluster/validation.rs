@@ -28,7 +28,7 @@ impl Written {
             let is_plain = name.chars().all(|c| is_name_character(c) || "-_.".contains(c));
             // A name is a directory, and an argument of commands.
             let is_misread = matches!(name.as_str(), "" | "." | "..") || name.starts_with('-');
-            if !is_plain || is_misread || name == growler_nemesis::cluster::CLIENTS {
+            if !is_plain || is_misread || name == growler_plan::CLIENTS {
                 bail!("{at}: a node cannot be called `{name}`: use letters, digits and inner hyphens");
             }
             let node = own.clone().over(defaults.clone());

@@ -4,8 +4,8 @@
 //! network.
 
 use anyhow::{Context, bail};
-use growler_nemesis::DEFAULT_FAULTS;
 use growler_nemesis::fault::properties::Property;
+use growler_nemesis::fault::registry::DEFAULT_FAULTS;
 use growler_nemesis::stage::Capability;
 use growler_store::node::Style;
 use growler_workloads::workload::Description;

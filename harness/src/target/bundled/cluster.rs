@@ -10,11 +10,13 @@ use anyhow::Context;
 use async_trait::async_trait;
 use futures_util::future::join_all;
 use growler_checker::collections::collect_tree::CollectTree;
+use growler_nemesis::clock::page::ClockPages;
 use growler_nemesis::cluster::{
-    Clocks, Cluster, ClusterError, Membership, Network, NodeName, PlacedPartition, Placement, Placements,
-    ProcessState, Processes, Roles, Splits,
+    Clocks, Cluster, ClusterError, Membership, Network, PlacedPartition, Placement, Placements, ProcessState,
+    Processes, Roles, Splits,
 };
-use growler_nemesis::{ClockPages, ProxyNetwork};
+use growler_nemesis::network::proxy::ProxyNetwork;
+use growler_plan::NodeName;
 use growler_store::admin::{AdminRequest, ClusterView};
 use growler_store::node::Style;
 use growler_store::peer::Secret;

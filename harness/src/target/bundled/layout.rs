@@ -10,8 +10,9 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use anyhow::Context;
-use growler_nemesis::cluster::CLIENTS;
-use growler_nemesis::{Link, NodeCommand, ProxyNetwork};
+use growler_nemesis::network::proxy::{Link, ProxyNetwork};
+use growler_nemesis::process::NodeCommand;
+use growler_plan::CLIENTS;
 use growler_store::node::has_data;
 
 use super::node_error::FatalError;

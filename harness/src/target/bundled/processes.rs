@@ -12,8 +12,10 @@ use async_trait::async_trait;
 use futures_util::future::join_all;
 use growler_checker::collections::index_sort::IndexSort;
 use growler_clock::timeout;
-use growler_nemesis::cluster::{ClusterError, NodeName, ProcessState, Processes, Shutdown};
-use growler_nemesis::{Exit, LocalProcesses, NodeCommand, ProxyNetwork};
+use growler_nemesis::cluster::{ClusterError, ProcessState, Processes, Shutdown};
+use growler_nemesis::network::proxy::ProxyNetwork;
+use growler_nemesis::process::{Exit, LocalProcesses, NodeCommand};
+use growler_plan::NodeName;
 use parking_lot::Mutex;
 use tokio::sync::Mutex as AsyncMutex;
 use tokio::time::sleep;
@@ -81,10 +83,7 @@ impl NodeProcesses {
     }
 
     pub(crate) fn own_exit_time(&self, name: &str) -> Option<std::time::Instant> {
-        self.all()
-            .iter()
-            .find_map(|node| growler_nemesis::process::own_exits::latest_own_exit(&node.process, name))
-            .map(|exit| exit.time)
+        self.all().iter().find_map(|node| node.process.latest_own_exit(name)).map(|exit| exit.time)
     }
 
     /// The name and error message of the first node that has left an error file, which is removed.

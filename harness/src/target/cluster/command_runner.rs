@@ -23,7 +23,8 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use growler_clock::Moment;
-use growler_nemesis::cluster::{NodeName, ProcessState};
+use growler_nemesis::cluster::ProcessState;
+use growler_plan::NodeName;
 use growler_results::text::redaction::known::masked_output;
 use parking_lot::{MappedMutexGuard, Mutex, MutexGuard};
 use tokio::sync::OwnedMutexGuard;

@@ -6,14 +6,13 @@
 
 use std::time::Instant;
 
-use growler_nemesis::agent::exit_log;
 use growler_nemesis::agent::exit_log::RemoteExit;
-use growler_nemesis::cluster::{NodeName, Processes};
+use growler_nemesis::cluster::Processes;
 use growler_nemesis::platform::server_watch;
-use growler_nemesis::process::own_exits;
+use growler_plan::NodeName;
 use growler_results::files::node_log::last_log_lines;
 use growler_results::verdict::node_events::{
-    Controller, EndCause, Exit, ExitKind, NodeEvent, ProcessEnd, Setting, Time,
+    Controller, EndCause, Exit, NodeEvent, ProcessEnd, Setting, Time,
 };
 
 use super::OwnCluster;
@@ -56,18 +55,18 @@ impl OwnCluster {
     }
 
     pub(in crate::target) fn own_exit_time(&self, node: &str) -> Option<Instant> {
-        own_exits::latest_own_exit(&self.nodes.processes, node).map(|exit| exit.time)
+        self.nodes.processes.latest_own_exit(node).map(|exit| exit.time)
     }
 
     /// The last line that a node which is growler's child process logged before `exit`. `None` if there is none.
-    pub(in crate::target) fn last_line(&self, exit: &growler_nemesis::Exit) -> Option<String> {
+    pub(in crate::target) fn last_line(&self, exit: &growler_nemesis::process::Exit) -> Option<String> {
         let log = self.nodes.processes.log(&exit.node)?;
-        let own = own_exits::own_exit_until(&self.nodes.processes, &exit.node, exit.time)?;
+        let own = self.nodes.processes.own_exit_until(&exit.node, exit.time)?;
         last_log_lines(&log, own.log_length).pop()
     }
 
     /// Takes the exits of growler's child processes that growler did not cause, since the last call.
-    pub(in crate::target) fn take_local_exits(&self) -> Vec<growler_nemesis::Exit> {
+    pub(in crate::target) fn take_local_exits(&self) -> Vec<growler_nemesis::process::Exit> {
         let mut exits = self.nodes.processes.unexpected_exits();
         let taken = std::mem::replace(&mut *self.exits_taken.lock(), exits.len());
         exits.split_off(taken)
@@ -177,16 +176,9 @@ fn end_cause(cause: server_watch::EndCause) -> EndCause {
 }
 
 fn remote_exit(node: NodeName, exit: &RemoteExit, clock: RunClock) -> NodeEvent {
-    let kind = match exit.kind {
-        exit_log::ExitKind::OfStartedNode => ExitKind::OfStartedNode,
-        exit_log::ExitKind::OfForeignNode => ExitKind::OfForeignNode,
-        exit_log::ExitKind::AfterFailedStop => ExitKind::AfterFailedStop,
-        exit_log::ExitKind::WithAgent => ExitKind::WithAgent,
-        exit_log::ExitKind::Unconfirmed => ExitKind::Unconfirmed,
-    };
     NodeEvent::Exit(Exit {
         node,
-        kind,
+        kind: exit.kind,
         status: None,
         last_line: None,
         last_seen: clock.time_of(exit.last_seen),

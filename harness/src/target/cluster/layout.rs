@@ -10,10 +10,11 @@ use std::path::{Path, PathBuf};
 
 use anyhow::Context;
 use growler_checker::collections::collect_tree::CollectTree;
-use growler_nemesis::cluster::NodeName;
 use growler_nemesis::network::proxy::upstream::{Upstream, bind_proxies};
+use growler_nemesis::network::proxy::{Link, ProxyNetwork};
 use growler_nemesis::network::switch::SwitchNetwork;
-use growler_nemesis::{Link, NodeCommand, ProxyNetwork};
+use growler_nemesis::process::NodeCommand;
+use growler_plan::NodeName;
 
 use super::paths::PlainPaths;
 use crate::mechanism::Mechanism;

@@ -8,10 +8,10 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
-use growler_nemesis::LocalProcesses;
-use growler_nemesis::cluster::{NodeName, Processes};
+use growler_nemesis::cluster::Processes;
 use growler_nemesis::platform::server_watch::{EndCause, ServerEnd, ServerWatch, find_server};
-use growler_nemesis::process::own_exits::undisturbed_pid;
+use growler_nemesis::process::LocalProcesses;
+use growler_plan::NodeName;
 use parking_lot::Mutex;
 use tokio_util::task::AbortOnDropHandle;
 
@@ -160,7 +160,7 @@ async fn watch(
     processes: Weak<LocalProcesses>,
     observed: Arc<Mutex<Observed>>,
 ) {
-    while let Some(main) = processes.upgrade().map(|processes| undisturbed_pid(&processes, &node)) {
+    while let Some(main) = processes.upgrade().map(|processes| processes.undisturbed_pid(&node)) {
         observed.lock().poll(main, port);
         tokio::time::sleep(ServerWatch::INTERVAL).await;
     }

@@ -13,8 +13,9 @@ use std::time::{Duration, Instant};
 
 use async_trait::async_trait;
 use growler_nemesis::cluster::{
-    ClusterError, Membership, NodeName, Placement, Placements, ProcessState, Processes, Splits,
+    ClusterError, Membership, Placement, Placements, ProcessState, Processes, Splits,
 };
+use growler_plan::NodeName;
 use growler_results::verdict::node_events::Action;
 
 use super::transport::Output;

@@ -4,7 +4,6 @@ use std::path::PathBuf;
 
 use async_trait::async_trait;
 use growler_nemesis::cluster::{ClusterError, DiskEvent, ProcessState, Processes, Shutdown};
-use growler_nemesis::process::start_sparing_restarts;
 use growler_results::verdict::node_events::Action;
 
 use super::agents::Agents;
@@ -85,7 +84,8 @@ impl Processes for Nodes {
         match self.lifecycle(node) {
             Some(Lifecycle::Process(_)) => {
                 self.runner.starts(self.variables(node)?);
-                start_sparing_restarts(&self.processes, node)
+                self.processes
+                    .start_sparing_restarts(node)
                     .await
                     .map_err(|e| self.runner.shortage.note_local(e))?;
             }

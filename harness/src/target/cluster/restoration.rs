@@ -6,7 +6,8 @@
 use std::time::{Duration, Instant};
 
 use async_trait::async_trait;
-use growler_nemesis::cluster::{ClusterError, NodeName, Processes};
+use growler_nemesis::cluster::{ClusterError, Processes};
+use growler_plan::NodeName;
 
 use super::heal::{self, Heal, OpenFault};
 use super::starts::Starts;

@@ -11,12 +11,13 @@ use std::sync::Arc;
 use anyhow::{Context, anyhow};
 use growler_checker::collections::collect_tree::CollectTree;
 use growler_nemesis::clock::process::ProcessClocks;
-use growler_nemesis::cluster::NodeName;
-use growler_nemesis::cluster::site::mask_paths_with;
 use growler_nemesis::disk::FuseDisks;
+use growler_nemesis::network::proxy::ProxyNetwork;
 use growler_nemesis::network::switch::SwitchNetwork;
 use growler_nemesis::process::listeners::expect_listeners;
-use growler_nemesis::{LocalProcesses, NodeCommand, ProxyNetwork};
+use growler_nemesis::process::{LocalProcesses, NodeCommand};
+use growler_plan::NodeName;
+use growler_plan::site::mask_paths_with;
 use growler_results::secrets::redacted;
 
 use crate::mechanism::Mechanism;

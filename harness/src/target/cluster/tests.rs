@@ -10,7 +10,9 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
 
 use growler_nemesis::cluster::{Cluster, ProcessState, Processes};
-use growler_nemesis::{Capabilities, Nemesis, Outcome, Plan, PlanRequest};
+use growler_nemesis::planner::{Capabilities, PlanRequest};
+use growler_nemesis::run::Nemesis;
+use growler_plan::{FaultOutcome, Plan};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
@@ -80,7 +82,7 @@ fn plan(seed: u64) -> Plan {
         custom: vec!["cut".to_owned()],
         zones: Vec::new(),
     };
-    Plan::random(&request).unwrap()
+    request.random_plan().unwrap()
 }
 
 /// Injects and heals the seed's faults. Returns how many took effect.
@@ -97,7 +99,7 @@ async fn inject(seed: u64, nodes: &Arc<Nodes>, hosts: &Hosts) -> usize {
         Some(failed) => assert!(failed.crashed.is_empty(), "seed {seed}: {failed:?}\n{}", hosts.log()),
         None => assert!(is_whole, "seed {seed}: the store would be blamed\n{}", hosts.log()),
     }
-    report.plan.faults.iter().filter(|fault| fault.outcome == Some(Outcome::Installed)).count()
+    report.plan.faults.iter().filter(|fault| fault.outcome == Some(FaultOutcome::Installed)).count()
 }
 
 /// Returns how many faults took effect, and whether something was left.

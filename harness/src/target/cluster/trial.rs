@@ -11,12 +11,14 @@ use std::time::{Duration, Instant};
 
 use futures_util::future::join_all;
 use growler_nemesis::agent::plans::fit_to_agents;
-use growler_nemesis::cluster::{CLIENTS, Cluster, NodeName};
+use growler_nemesis::cluster::Cluster;
 use growler_nemesis::fault::kind::TrialSite;
 use growler_nemesis::fault::properties::Property;
+use growler_nemesis::fault::registry::faults;
 use growler_nemesis::network::grudge::{complete, isolate, merge};
+use growler_nemesis::run::Nemesis;
 use growler_nemesis::stage::Capability;
-use growler_nemesis::{Nemesis, Outcome, Plan, PlannedFault, faults};
+use growler_plan::{CLIENTS, FaultEntry, FaultOutcome, NodeName, Plan};
 use serde_json::Value;
 use tokio::net::TcpStream;
 use tokio::sync::watch;
@@ -150,12 +152,12 @@ impl OwnCluster {
         detail: Value,
         lasts: Duration,
     ) -> Trial {
-        let mut fault = PlannedFault {
+        let mut fault = FaultEntry {
             fault: kind.to_owned(),
             targets: targets.to_vec(),
             detail,
-            planned: [0, nanoseconds(lasts)],
-            ..PlannedFault::default()
+            planned: Some([0, nanoseconds(lasts)]),
+            ..FaultEntry::default()
         };
         if self.file().has_agents() {
             fit_to_agents(&mut fault);
@@ -172,8 +174,8 @@ impl OwnCluster {
         let fault = report.plan.faults.into_iter().next();
         let (outcome, why, evidence) =
             fault.map_or((None, None, Value::Null), |fault| (fault.outcome, fault.reason, fault.evidence));
-        let works = outcome == Some(Outcome::Installed) && wrong.is_none();
-        let is_unseen = outcome == Some(Outcome::Indeterminate) && wrong.is_none();
+        let works = outcome == Some(FaultOutcome::Installed) && wrong.is_none();
+        let is_unseen = outcome == Some(FaultOutcome::Indeterminate) && wrong.is_none();
         let is_host_unfit = self.file().has_agents() && wrong.is_some();
         let mut reason = wrong.or(why).unwrap_or_else(|| format!("evidence: {evidence}"));
         if is_unseen && Property::NeedsProxies.holds_for(kind) {

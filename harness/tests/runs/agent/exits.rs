@@ -4,10 +4,11 @@ use std::fs;
 use std::process::Command;
 use std::time::{Duration, Instant};
 
-use growler_nemesis::agent::exit_log::{ExitKind, RemoteExit};
+use growler_nemesis::agent::exit_log::RemoteExit;
 use growler_nemesis::agent::protocol::Effect;
 use growler_nemesis::agent::remote_node::{EarlyEnd, RemoteNode};
 use growler_nemesis::cluster::ProcessState;
+use growler_plan::ExitKind;
 use nix::sys::signal::{Signal, kill};
 use serde_json::json;
 

@@ -2,10 +2,12 @@
 
 use std::sync::{Arc, OnceLock};
 
+use growler_plan::NodeName;
+
 use super::journal::Journal;
 use super::service::Service;
 use crate::clock::process::{ProcessClocks, probe};
-use crate::cluster::{ClockSetting, Clocks, NodeName};
+use crate::cluster::{ClockSetting, Clocks};
 
 pub(super) struct Clock {
     node: NodeName,

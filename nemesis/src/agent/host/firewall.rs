@@ -11,6 +11,7 @@ use std::process::Stdio;
 use std::sync::Arc;
 use std::time::Duration;
 
+use growler_plan::NodeName;
 use parking_lot::Mutex;
 use tokio::io::AsyncWriteExt;
 use tokio::process::Command;
@@ -22,7 +23,6 @@ use super::ruleset;
 use super::service::Service;
 use crate::agent::protocol::{Filter, Loss, NodeSpec, PeerRule};
 use crate::agent::traffic::{Dropped, Flow};
-use crate::cluster::NodeName;
 use crate::platform::die_with_parent;
 
 /// How much longer than the lease the kernel keeps a cut. It is the last resort, and must not end one early.

@@ -3,13 +3,13 @@
 use std::collections::BTreeSet;
 use std::io;
 
+use growler_plan::site::DiskCall;
+use growler_plan::undone::{Undone, UndoneChange};
 use rand::SeedableRng;
 use rand::rngs::ChaCha8Rng;
 use rand::seq::IndexedRandom;
 
 use super::Volume;
-use crate::cluster::site::DiskCall;
-use crate::cluster::undone::{Undone, UndoneChange};
 use crate::disk::journal::{FileSystem, Operation};
 use crate::disk::undo::{Change, ChangeKind, Loss, Tear, roll_back};
 
@@ -93,7 +93,8 @@ impl Volume {
         let losses = self.losses(file_system);
         let is_alike =
             |one: &FileSystem| (tear.is_none() || *one != FileSystem::Btrfs) && self.losses(*one) == losses;
-        let file_systems = FileSystem::ALL.into_iter().filter(is_alike).map(FileSystem::name).collect();
+        let file_systems =
+            FileSystem::ALL.into_iter().filter(is_alike).map(|system| system.name().to_owned()).collect();
         let mut tear = tear.and_then(|seed| {
             let mut rng = ChaCha8Rng::seed_from_u64(seed);
             Some(Tear { last: **Vec::from_iter(&losses).choose(&mut rng)?, rng })

@@ -7,20 +7,20 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use async_trait::async_trait;
+use growler_plan::{FaultEntry, NodeName, Plan};
 use rand::rngs::ChaCha8Rng;
 use rand::seq::{IndexedRandom, SliceRandom};
 use rand::{RngExt, SeedableRng};
 use serde::Deserialize;
 use serde_json::json;
 
-use crate::cluster::{ClusterError, Corruption, NodeName};
+use crate::cluster::{ClusterError, Corruption};
 use crate::draw::{Draw, Drawn, PlanRequest};
 use crate::fault::kind::{
     Effects, Evidence, Fault, FaultKind, Injected, OnData, OnLinks, OnProcesses, one_trial, parse, with,
 };
 use crate::fault::process::kill::Kill;
 use crate::fault::targets::Selector;
-use crate::plan::{Plan, PlannedFault};
 use crate::stage::{Capability, FaultId, Stage, minority};
 
 pub(crate) const KIND: FaultKind = FaultKind {
@@ -59,7 +59,7 @@ struct Corrupt {
 }
 
 impl Corrupt {
-    fn new(id: FaultId, planned: &PlannedFault) -> Result<Self, String> {
+    fn new(id: FaultId, planned: &FaultEntry) -> Result<Self, String> {
         let Fields { damage, seed, graceful } = parse(planned)?;
         let selector = Selector::new(planned)?;
         if selector.is_dynamic() {
@@ -108,23 +108,20 @@ impl Fault for Corrupt {
     }
 }
 
-impl Plan {
-    /// Checks that the `corrupt` faults together target at most a minority of `nodes`.
-    pub fn check_corruption(&self, nodes: usize) -> Result<(), String> {
-        let mut victims = BTreeSet::new();
-        for (id, planned) in self.faults.iter().enumerate().filter(|(_, planned)| planned.fault == KIND.name)
-        {
-            victims.extend(Corrupt::new(id, planned)?.targets);
-        }
-        if victims.len() <= minority(nodes) {
-            return Ok(());
-        }
-        Err(format!(
-            "the plan corrupts {}, but only a minority may be corrupted in a run: at most {} of {nodes} nodes",
-            Vec::from_iter(victims).join(", "),
-            minority(nodes)
-        ))
+/// Checks that the `corrupt` faults together target at most a minority of `nodes`.
+pub fn check_corruption(plan: &Plan, nodes: usize) -> Result<(), String> {
+    let mut victims = BTreeSet::new();
+    for (id, planned) in plan.faults.iter().enumerate().filter(|(_, planned)| planned.fault == KIND.name) {
+        victims.extend(Corrupt::new(id, planned)?.targets);
     }
+    if victims.len() <= minority(nodes) {
+        return Ok(());
+    }
+    Err(format!(
+        "the plan corrupts {}, but only a minority may be corrupted in a run: at most {} of {nodes} nodes",
+        Vec::from_iter(victims).join(", "),
+        minority(nodes)
+    ))
 }
 
 fn draw(Draw { request, rng, .. }: &mut Draw) -> Drawn {

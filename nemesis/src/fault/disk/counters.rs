@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
+use growler_plan::NodeName;
+use growler_plan::undone::Undone;
 use serde_json::{Value, json};
 
-use crate::cluster::NodeName;
-use crate::cluster::undone::Undone;
 use crate::stage::Stage;
 
 /// Counters by name.

@@ -5,21 +5,21 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use futures_util::future::join_all;
+use growler_plan::site::DiskCall;
+use growler_plan::undone::Undone;
+use growler_plan::{FaultEntry, NodeName};
 use rand::RngExt;
 use rand::seq::IndexedRandom;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use super::counters::{self, Counts};
-use crate::cluster::site::DiskCall;
-use crate::cluster::undone::Undone;
-use crate::cluster::{ClusterError, DiskErrors, NodeName, ProcessState};
+use crate::cluster::{ClusterError, DiskErrors, ProcessState};
 use crate::draw::{Draw, Drawn};
 use crate::fault::kind::{
     Effects, Evidence, Fault, FaultKind, Injected, OnData, OnLinks, OnProcesses, one_trial, parse,
 };
 use crate::fault::targets::Selector;
-use crate::plan::PlannedFault;
 use crate::stage::{Capability, FaultId, Stage};
 
 pub(crate) const FULL: FaultKind = FaultKind {
@@ -108,7 +108,7 @@ struct FailingDisk {
 }
 
 impl FailingDisk {
-    fn build(id: FaultId, planned: &PlannedFault, errors: DiskErrors) -> Result<Box<dyn Fault>, String> {
+    fn build(id: FaultId, planned: &FaultEntry, errors: DiskErrors) -> Result<Box<dyn Fault>, String> {
         Ok(Box::new(Self {
             id,
             selector: Selector::new(planned)?,

@@ -11,14 +11,15 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use async_trait::async_trait;
 use futures_util::future::join_all;
+use growler_plan::undone::Undone;
+use growler_plan::{FaultEntry, NodeName};
 use rand::RngExt;
 use rand::rngs::ChaCha8Rng;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::counters::{self, Counts};
-use crate::cluster::undone::Undone;
-use crate::cluster::{ClusterError, NodeName};
+use crate::cluster::ClusterError;
 use crate::draw::Drawn;
 use crate::fault::kind::{
     Effects, Evidence, Fault, FaultKind, Injected, OnData, OnLinks, OnProcesses, one_trial, parse, with,
@@ -26,7 +27,6 @@ use crate::fault::kind::{
 use crate::fault::process::crash_point;
 use crate::fault::process::kill::{self, Kill};
 use crate::fault::targets::Selector;
-use crate::plan::PlannedFault;
 use crate::stage::{Capability, Stage};
 
 pub(crate) const KIND: FaultKind = FaultKind {
@@ -165,7 +165,7 @@ impl Fault for PowerLoss {
 
 /// Whether a power loss discarded anything, by its evidence. `None` for any other fault, and for one that reached no disk.
 #[must_use]
-pub fn discarded_anything(fault: &PlannedFault) -> Option<bool> {
+pub fn discarded_anything(fault: &FaultEntry) -> Option<bool> {
     let disks =
         fault.evidence["disks"].as_object().filter(|disks| fault.fault == KIND.name && !disks.is_empty())?;
     Some(disks.values().any(|counts| LOSSES.iter().any(|loss| counts[loss].as_u64() > Some(0))))

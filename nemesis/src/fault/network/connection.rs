@@ -1,11 +1,12 @@
 //! Breaks single connections, while the link keeps working. Evidence: the number of broken connections.
 
+use growler_plan::Grudge;
 use rand::seq::SliceRandom;
 use serde::Deserialize;
 use serde_json::json;
 
 use super::degraded_links::{Degradation, DegradedLinks};
-use crate::cluster::{Flaw, Grudge};
+use crate::cluster::Flaw;
 use crate::draw::{Draw, Drawn};
 use crate::fault::kind::{Effects, FaultKind, OnData, OnLinks, OnProcesses, parse};
 use crate::stage::Capability;

@@ -10,11 +10,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use growler_plan::{CLIENTS, Grudge, NodeName, Plan};
 use serde::{Deserialize, Serialize};
 
-use crate::cluster::{CLIENTS, Grudge, Network, NodeName};
+use crate::cluster::Network;
 use crate::network::grudge::directions;
-use crate::plan::Plan;
 use crate::stage::Stage;
 
 /// The two nodes of a link, in the order of their names.

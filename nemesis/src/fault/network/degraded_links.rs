@@ -1,12 +1,12 @@
 //! The shared implementation of the faults that degrade links without cutting them.
 
 use async_trait::async_trait;
+use growler_plan::{FaultEntry, Grudge};
 
 use super::link_targets::on_links;
 use super::traffic::Traffic;
-use crate::cluster::{ClusterError, Flaw, Grudge, Impairment};
+use crate::cluster::{ClusterError, Flaw, Impairment};
 use crate::fault::kind::{Evidence, Fault, Injected, as_planned};
-use crate::plan::PlannedFault;
 use crate::stage::{FaultId, Stage};
 
 /// How links are degraded.
@@ -52,7 +52,7 @@ pub(crate) struct DegradedLinks {
 impl DegradedLinks {
     pub(crate) fn fault(
         id: FaultId,
-        planned: &PlannedFault,
+        planned: &FaultEntry,
         links: Grudge,
         how: Degradation,
     ) -> Box<dyn Fault> {

@@ -1,11 +1,11 @@
 //! Delays every byte on some links. Evidence: the number of delayed bytes.
 
+use growler_plan::Grudge;
 use rand::RngExt;
 use serde::Deserialize;
 use serde_json::json;
 
 use super::degraded_links::{Degradation, DegradedLinks};
-use crate::cluster::Grudge;
 use crate::fault::kind::{Effects, FaultKind, OnData, OnLinks, OnProcesses, parse};
 use crate::stage::Capability;
 

@@ -2,7 +2,8 @@
 
 use std::cmp::Reverse;
 
-use crate::cluster::{CLIENTS, Grudge, NodeName};
+use growler_plan::{CLIENTS, Grudge, NodeName};
+
 use crate::fault::kind::{Injected, with};
 use crate::network::grudge::directions;
 

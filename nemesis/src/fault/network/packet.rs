@@ -1,12 +1,13 @@
 //! Loses, delays, reorders and duplicates packets on some links. Evidence: the number of affected packets.
 
+use growler_plan::Grudge;
 use rand::RngExt;
 use rand::seq::SliceRandom;
 use serde::Deserialize;
 use serde_json::json;
 
 use super::degraded_links::{Degradation, DegradedLinks};
-use crate::cluster::{Grudge, Impairment};
+use crate::cluster::Impairment;
 use crate::draw::{Draw, Drawn};
 use crate::fault::kind::{Effects, FaultKind, OnData, OnLinks, OnProcesses, parse};
 use crate::network::grudge::directions;

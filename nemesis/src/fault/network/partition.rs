@@ -2,6 +2,7 @@
 //! and none of them may be [bypassed](super::cut_links).
 
 use async_trait::async_trait;
+use growler_plan::{CLIENTS, FaultEntry, Grudge};
 use rand::RngExt;
 use rand::seq::IndexedRandom;
 use serde::Deserialize;
@@ -10,14 +11,13 @@ use serde_json::json;
 use super::cut_links::LinkState;
 use super::link_targets::on_links;
 use super::traffic::Traffic;
-use crate::cluster::{CLIENTS, ClusterError, Grudge};
+use crate::cluster::ClusterError;
 use crate::draw::{Draw, Drawn, at_leader};
 use crate::fault::kind::{
     Effects, Evidence, Fault, FaultKind, Injected, OnData, OnLinks, OnProcesses, parse, with,
 };
 use crate::fault::targets::Selector;
 use crate::network::grudge::{bridge, complete, halves, isolate, majorities_ring, merge, one_way};
-use crate::plan::PlannedFault;
 use crate::stage::{Capability, FaultId, Stage};
 
 pub(crate) const KIND: FaultKind = FaultKind {
@@ -48,7 +48,7 @@ pub(crate) struct Partition {
 }
 
 impl Partition {
-    pub(crate) fn new(id: FaultId, planned: &PlannedFault) -> Result<Self, String> {
+    pub(crate) fn new(id: FaultId, planned: &FaultEntry) -> Result<Self, String> {
         let (selector, fields): (Selector, Fields) = (Selector::new(planned)?, parse(planned)?);
         if fields.grudge.is_none() && !selector.is_dynamic() {
             return Err("the detail of the partition has neither a grudge nor a role".to_owned());

@@ -2,8 +2,9 @@
 
 use std::collections::BTreeMap;
 
+use growler_plan::{CLIENTS, Grudge};
+
 use super::cut_links::CutLinks;
-use crate::cluster::{CLIENTS, Grudge};
 use crate::stage::Stage;
 
 /// The counters of some links, at the start and at the latest poll.

@@ -10,27 +10,18 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use growler_plan::site::{CrashPoint, Site};
+use growler_plan::{CRASH_POINT, FaultEntry, NodeName, REACHED_BY, WAIT_MS};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use crate::cluster::site::{CrashPoint, Site};
+use crate::cluster::ProcessState;
 use crate::cluster::trap::{Strike, Trap};
-use crate::cluster::{NodeName, ProcessState};
 use crate::fault::kind::{Injected, parse};
-use crate::plan::PlannedFault;
 use crate::stage::{ArmedTrap, Stage};
-
-/// The field of a detail that names the point. After an injection at another point, it names that one.
-pub const CRASH_POINT: &str = "crash_point";
 
 /// The field that lists sites. If it is there, the fault also strikes at any other site that comes first.
 pub(crate) const SPARED_SITES: &str = "spared_sites";
-
-/// The field that limits the wait for the point.
-pub(crate) const WAIT_MS: &str = "wait_ms";
-
-/// The field that records which node reached the point, if one did.
-pub(crate) const REACHED_BY: &str = "reached_by";
 
 pub(crate) const FIELDS: &[&str] = &[CRASH_POINT, SPARED_SITES, WAIT_MS, REACHED_BY];
 
@@ -62,7 +53,7 @@ pub(crate) struct DueCrash {
 
 impl Aim {
     /// None if the fault goes by the clock.
-    pub(crate) fn of(planned: &PlannedFault) -> Result<Option<Self>, String> {
+    pub(crate) fn of(planned: &FaultEntry) -> Result<Option<Self>, String> {
         if planned.detail.get(CRASH_POINT).is_none() {
             return Ok(None);
         }

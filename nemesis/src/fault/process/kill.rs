@@ -4,18 +4,18 @@ use std::collections::BTreeMap;
 
 use async_trait::async_trait;
 use futures_util::future::join_all;
+use growler_plan::{FaultEntry, NodeName};
 use serde::Serialize;
 use serde_json::json;
 
 use super::crash_point::{self, Aim, DueCrash};
 use crate::cluster::trap::Strike;
-use crate::cluster::{ClusterError, NodeName, ProcessState};
+use crate::cluster::{ClusterError, ProcessState};
 use crate::draw::Draw;
 use crate::fault::kind::{
     Effects, Evidence, Fault, FaultKind, Injected, OnData, OnLinks, OnProcesses, one_trial,
 };
 use crate::fault::targets::Selector;
-use crate::plan::PlannedFault;
 use crate::stage::{Capability, FaultId, Hold, Stage};
 
 pub(crate) const KIND: FaultKind = FaultKind {
@@ -50,7 +50,7 @@ pub(crate) struct Kill {
 }
 
 impl Kill {
-    pub(crate) fn new(id: FaultId, planned: &PlannedFault) -> Result<Self, String> {
+    pub(crate) fn new(id: FaultId, planned: &FaultEntry) -> Result<Self, String> {
         Ok(Self { aim: Aim::of(planned)?, ..Self::of(id, Selector::new(planned)?) })
     }
 

@@ -4,9 +4,10 @@ use std::collections::BTreeMap;
 
 use async_trait::async_trait;
 use futures_util::future::join_all;
+use growler_plan::NodeName;
 use serde_json::json;
 
-use crate::cluster::{ClusterError, NodeName, ProcessState};
+use crate::cluster::{ClusterError, ProcessState};
 use crate::draw::Draw;
 use crate::fault::kind::{
     Effects, Evidence, Fault, FaultKind, Injected, OnData, OnLinks, OnProcesses, one_trial,

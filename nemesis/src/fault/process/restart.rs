@@ -2,9 +2,10 @@
 //! a node was dead and then listened again.
 
 use async_trait::async_trait;
+use growler_plan::NodeName;
 use serde_json::json;
 
-use crate::cluster::{ClusterError, NodeName, ProcessState};
+use crate::cluster::{ClusterError, ProcessState};
 use crate::draw::Draw;
 use crate::fault::kind::{
     Effects, Evidence, Fault, FaultKind, Injected, OnData, OnLinks, OnProcesses, one_trial,

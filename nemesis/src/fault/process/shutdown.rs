@@ -8,10 +8,11 @@ use std::collections::BTreeMap;
 
 use async_trait::async_trait;
 use futures_util::future::join_all;
+use growler_plan::NodeName;
 use serde::Serialize;
 use serde_json::json;
 
-use crate::cluster::{ClusterError, NodeName, Shutdown};
+use crate::cluster::{ClusterError, Shutdown};
 use crate::draw::Draw;
 use crate::fault::kind::{
     Effects, Evidence, Fault, FaultKind, Injected, OnData, OnLinks, OnProcesses, one_trial,

@@ -3,10 +3,11 @@
 use std::time::Duration;
 
 use async_trait::async_trait;
+use growler_plan::NodeName;
 use serde_json::json;
 use tokio::time::sleep;
 
-use crate::cluster::{ClusterError, NodeName};
+use crate::cluster::ClusterError;
 use crate::draw::Draw;
 use crate::fault::kind::{
     Effects, Evidence, Fault, FaultKind, Injected, OnData, OnLinks, OnProcesses, one_trial,

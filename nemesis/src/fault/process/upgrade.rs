@@ -2,9 +2,10 @@
 //! for a while. The heal rolls them back in the same way. Evidence: the number of upgraded nodes.
 
 use async_trait::async_trait;
+use growler_plan::NodeName;
 use serde_json::json;
 
-use crate::cluster::{ClusterError, NodeName};
+use crate::cluster::ClusterError;
 use crate::fault::kind::{
     Effects, Evidence, Fault, FaultKind, Injected, OnData, OnLinks, OnProcesses, one_trial,
 };

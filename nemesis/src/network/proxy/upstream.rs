@@ -3,8 +3,9 @@
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 
+use growler_plan::{CLIENTS, NodeName};
+
 use super::{Link, ProxyError, ProxyNetwork};
-use crate::cluster::{CLIENTS, NodeName};
 
 /// Where a proxy connects to.
 #[derive(Debug, Clone)]

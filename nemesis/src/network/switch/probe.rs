@@ -3,11 +3,12 @@
 use std::io;
 use std::time::Duration;
 
+use growler_plan::Grudge;
 use tokio::net::UdpSocket;
 use tokio::time::{sleep, timeout};
 
 use super::SwitchNetwork;
-use crate::cluster::{Grudge, Network, Unavailable};
+use crate::cluster::{Network, Unavailable};
 use crate::network::grudge::one_way;
 
 const TRIAL: Duration = Duration::from_secs(10);

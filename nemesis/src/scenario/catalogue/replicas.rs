@@ -2,10 +2,11 @@
 
 use std::time::Duration;
 
+use growler_plan::{Grudge, NodeName};
 use serde_json::{Map, json};
 
 use super::{BuiltInScenario, CLOCK, DELAY, Group, MOMENT, PARTITION, Variant};
-use crate::cluster::{ClockSetting, Grudge, NodeName};
+use crate::cluster::ClockSetting;
 use crate::scenario::step::Role::{All, Follower, Followers, Lagging, Leader};
 use crate::scenario::step::Step;
 use crate::scenario::step::Until::{Read, Serving, Writes};

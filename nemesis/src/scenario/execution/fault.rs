@@ -2,11 +2,10 @@
 
 use std::time::Duration;
 
+use growler_plan::{FaultEntry, FaultFacts, NodeName};
+
 use super::Context;
-use crate::cluster::NodeName;
-use crate::fault::facts::FaultFacts;
 use crate::fault::outage::{Outage, Unavailability};
-use crate::plan::PlannedFault;
 use crate::scenario::messages::Served;
 use crate::scenario::step::Nodes;
 
@@ -33,14 +32,14 @@ pub(in crate::scenario) struct Fault {
 impl Fault {
     /// The fault that a step orders now, on these nodes of the step.
     pub(super) fn ordered(
-        planned: &PlannedFault,
+        planned: &FaultEntry,
         step: usize,
         nodes: Option<Nodes>,
         context: &Context<'_>,
     ) -> Self {
         Self {
             kind: planned.fault.clone(),
-            facts: FaultFacts::of(planned),
+            facts: planned.facts(),
             step,
             nodes,
             targets: planned.targets.clone(),

@@ -2,15 +2,14 @@
 
 use std::time::Duration;
 
+use growler_plan::site::{DiskCall, Site};
+use growler_plan::{Change, NodeName};
 use rand::RngExt;
 use rand::rngs::ChaCha8Rng;
 use rand::seq::{IndexedRandom, SliceRandom};
 
 use super::record::GoalKind;
 use super::variants;
-use crate::cluster::NodeName;
-use crate::cluster::site::{DiskCall, Site};
-use crate::fault::membership::Change;
 use crate::fault::registry::kinds::MEMBERSHIP;
 use crate::planner::Episodes;
 use crate::scenario::activity::Activity;
@@ -326,7 +325,7 @@ impl Aim {
                 .effective()
                 .any(|fault| fault.kind == *kind && fault.facts.variant.as_ref() == Some(name)),
             Self::Change(change) => attempt.effective().any(|fault| fault.facts.change == Some(*change)),
-            Self::Site(site) => struck_sites.any(|struck| struck == site),
+            Self::Site(site) => struck_sites.any(|struck| struck == *site),
             Self::CrashesAfterLongLag => is_served && struck_sites.next().is_some(),
             Self::LongLag => is_served && attempt.has_caught_up,
             _ => is_served && attempt.is_complete(),

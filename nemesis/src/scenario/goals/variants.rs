@@ -1,9 +1,8 @@
 //! The variants of each kind of fault, such as the shapes of a partition. They are those that the random planner draws.
 
-use crate::cluster::NodeName;
+use growler_plan::{FaultEntry, NodeName};
+
 use crate::draw::PlanRequest;
-use crate::fault::facts::FaultFacts;
-use crate::plan::PlannedFault;
 use crate::planner::Episodes;
 use crate::scenario::catalogue::{KILL, PAUSE, POWER_LOSS};
 
@@ -37,11 +36,11 @@ pub(super) fn draw(
     (kind, name): (&str, &str),
     members: &[NodeName],
     length_ns: u64,
-) -> Option<Vec<PlannedFault>> {
+) -> Option<Vec<FaultEntry>> {
     let mut draws = (0..DRAWS).map(|_| episodes.of_kind(kind, members, length_ns));
     draws.find(|faults| variant(faults).as_deref() == Some(name))
 }
 
-fn variant(faults: &[PlannedFault]) -> Option<String> {
-    FaultFacts::of(faults.first()?).variant
+fn variant(faults: &[FaultEntry]) -> Option<String> {
+    faults.first()?.facts().variant
 }

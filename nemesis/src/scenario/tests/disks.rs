@@ -1,11 +1,10 @@
 //! Crash points and corruption in the scheduler's decisions.
 
+use growler_plan::site::{DiskCall, Site};
+use growler_plan::{CrashAim, FaultEntry};
 use serde_json::json;
 
 use super::simulation::{Outcome, SECOND, Simulation};
-use crate::cluster::site::{DiskCall, Site};
-use crate::fault::facts::CrashAim;
-use crate::plan::PlannedFault;
 use crate::scenario::activity::Activity;
 use crate::scenario::crash_sites::CrashSites;
 use crate::scenario::omission::Obstacle;
@@ -26,12 +25,12 @@ fn with_disks(nodes: usize, kinds: &str) -> Simulation {
     Simulation { sites: sites.into(), ..Simulation::new(nodes, 1).with_kinds(kinds) }
 }
 
-fn crashes(outcome: &Outcome) -> Vec<&PlannedFault> {
+fn crashes(outcome: &Outcome) -> Vec<&FaultEntry> {
     outcome.faults.iter().filter(|fault| !fault.detail["crash_point"].is_null()).collect()
 }
 
 fn points(outcome: &Outcome) -> Vec<String> {
-    let fields = |fault: &PlannedFault| {
+    let fields = |fault: &FaultEntry| {
         ["moment", "call", "path"].map(|field| fault.detail["crash_point"][field].clone())
     };
     crashes(outcome)
@@ -78,7 +77,7 @@ fn many_crashes_have_a_point_and_some_take_all_nodes() {
         assert!([1, 3].iter().all(|count| crashes.iter().any(|fault| fault.targets.len() == *count)));
         assert!(crashes.iter().all(|fault| kinds.contains(&fault.fault)));
     }
-    assert_eq!(crashes(&with_disks(3, "partition,pause").run()), [] as [&PlannedFault; 0]);
+    assert_eq!(crashes(&with_disks(3, "partition,pause").run()), [] as [&FaultEntry; 0]);
 }
 
 #[test]
@@ -127,7 +126,7 @@ fn one_wait_in_vain_gives_up_on_all_sites_that_did_not_recur() {
     for (site, second) in [(&one, 1), (&two, 1), (&log, 9)] {
         sites.note_use(site, Activity::Service, second * SECOND);
     }
-    let missed = CrashAim { site: one, has_struck: false, wait: Some(3 * SECOND) };
+    let missed = CrashAim { point: one.point(0), reached_by: None, wait: Some(3 * SECOND) };
     sites.note_crash(&missed, Some(Activity::Service), 10 * SECOND);
 
     assert_eq!(sites.activities(&two), []);

@@ -3,14 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use crate::cluster::NodeName;
-use crate::cluster::site::{CrashPoint, Site};
+use growler_plan::site::{CrashPoint, Site};
+use growler_plan::{Change, FaultEntry, NodeName};
+
 use crate::draw::{Capabilities, PlanRequest};
-use crate::fault::facts::FaultFacts;
-use crate::fault::membership::Change;
 use crate::fault::outage::Outage;
 use crate::fault::properties::Property;
-use crate::plan::PlannedFault;
 use crate::scenario::activity::Activity;
 use crate::scenario::crash_sites::SiteTally;
 use crate::scenario::goals::record::GoalRecord;
@@ -52,7 +50,7 @@ pub(super) struct Outcome {
     pub(super) topology: Option<Topology>,
     pub(super) longest_lag: u64,
     /// With the times of their injections and heals.
-    pub(super) faults: Vec<PlannedFault>,
+    pub(super) faults: Vec<FaultEntry>,
     /// The winner of each election, by its time.
     pub(super) leaders: BTreeMap<u64, NodeName>,
     pub(super) sites: Vec<SiteTally>,
@@ -63,7 +61,7 @@ pub(super) struct Outcome {
 #[derive(Default)]
 struct Cluster {
     now: Duration,
-    active: BTreeMap<usize, PlannedFault>,
+    active: BTreeMap<usize, FaultEntry>,
     leader: Option<NodeName>,
     election_began: Duration,
     /// When each node last took part in a commit.
@@ -194,7 +192,7 @@ impl Simulation {
         match command {
             Command::Inject(number, mut fault) => {
                 self.crash_at_point(&mut fault, cluster);
-                match FaultFacts::of(&fault).change {
+                match fault.facts().change {
                     Some(Change::Leave) => cluster.left.extend(fault.targets.clone()),
                     Some(_) => cluster.left.retain(|node| !fault.targets.contains(node)),
                     None => (),
@@ -207,7 +205,7 @@ impl Simulation {
                 cluster
                     .observations
                     .push(Observation::Ended { fault: number, took_effect: fault.fault != self.void_kind });
-                fault.planned[1] = nanoseconds(cluster.now);
+                fault.planned = Some([fault.due()[0], nanoseconds(cluster.now)]);
                 for node in fault.targets.iter().filter(|_| Outage::of(&fault).is_some()) {
                     let activity = match Property::Kills.holds_for(&fault.fault) {
                         _ if cluster.far_behind.contains(node) => Activity::LongCatchUp,
@@ -267,7 +265,7 @@ impl Simulation {
     }
 
     /// A crash reaches its site only during one of the site's activities, and never one whose path is `rare`.
-    fn crash_at_point(&self, fault: &mut PlannedFault, cluster: &mut Cluster) {
+    fn crash_at_point(&self, fault: &mut FaultEntry, cluster: &mut Cluster) {
         let Ok(point) = serde_json::from_value::<CrashPoint>(fault.detail["crash_point"].clone()) else {
             return;
         };

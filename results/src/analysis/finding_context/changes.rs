@@ -6,11 +6,11 @@ use std::collections::BTreeSet;
 
 use growler_checker::dynamodb::indexes::backfill::REQUESTED;
 use growler_checker::history::{INDEX_STATUS, Operation};
+use growler_plan::FaultEntry;
 use serde_json::Value;
 
 use crate::files::contents::Contents;
 use crate::files::maintenance::MaintenanceRun;
-use crate::plan::FaultEntry;
 use crate::text::visible::visible;
 use crate::text::words::{grouped, join_and};
 

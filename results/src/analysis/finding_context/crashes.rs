@@ -5,12 +5,12 @@
 use growler_checker::collections::index_sort::IndexSort;
 use growler_checker::finding::details::Details;
 use growler_checker::history::POLL;
+use growler_plan::FaultEntry;
 
 use super::RECENT_NS;
 use super::moment::element_reads;
 use crate::files::contents::Contents;
 use crate::narrative::Step;
-use crate::plan::FaultEntry;
 use crate::text::words::{displayed, join_and, seconds};
 use crate::verdict::Crash;
 
@@ -34,7 +34,7 @@ pub(super) fn before_response<'a>(
 /// The last fault that killed the exited node or lost its data, preceded by the one before it if the two overlap. There is no
 /// time limit, because a node that stays down may be noticed much later.
 pub(super) fn before_exit<'a>(contents: &'a Contents<'a>, crash: &Crash) -> Vec<&'a FaultEntry> {
-    last_series(crashes_until(contents.faults(), crash.at_ns, |fault| has_hit(fault, &crash.node)))
+    last_series(crashes_until(contents.faults(), crash.at_ns, |fault| fault.facts().has_crashed(&crash.node)))
 }
 
 /// The last crash before an outage that began at `began_ns`, preceded by the one before it if the two overlap. Crashes that ended
@@ -51,7 +51,7 @@ pub(super) fn before_outage<'a>(
 /// A clause that says when each crash struck and at which disk call. Of more than `NAMED_MAX`, it describes the first and the
 /// last. `None` unless at least one struck at a disk call.
 pub(super) fn clause(crashes: &[&FaultEntry]) -> Option<String> {
-    crashes.iter().find_map(|crash| crash.crash_point())?;
+    crashes.iter().find(|crash| crash.facts().strike().is_some())?;
     if let [first, .., last] = crashes
         && crashes.len() > NAMED_MAX
     {
@@ -62,7 +62,7 @@ pub(super) fn clause(crashes: &[&FaultEntry]) -> Option<String> {
 }
 
 fn describe(crash: &FaultEntry) -> String {
-    let trigger = crash.crash_point().unwrap_or_else(|| "by the clock".to_owned());
+    let trigger = crash.facts().strike().map_or_else(|| "by the clock".to_owned(), ToString::to_string);
     displayed(&format!("the {} at {} struck {trigger}", crash.fault, seconds(start(crash))), CHARS_MAX)
 }
 
@@ -82,12 +82,9 @@ fn turning_point(contents: &Contents<'_>, details: &Details, steps: &[Step<'_>])
     Some((right.start_ns(), wrong.end_ns().unwrap_or(u64::MAX)))
 }
 
-fn has_hit(fault: &FaultEntry, node: &str) -> bool {
-    fault.has_killed(node) || fault.has_undone(Some(node))
-}
-
 fn has_hit_any(fault: &FaultEntry) -> bool {
-    fault.targets.iter().any(|node| has_hit(fault, node))
+    let facts = fault.facts();
+    fault.targets.iter().any(|node| facts.has_crashed(node))
 }
 
 /// The faults that `is_crash` selects and that began by `until_ns`, in order of time.
@@ -116,7 +113,7 @@ fn between_or_last(crashes: Vec<&FaultEntry>, since_ns: u64, earliest_ns: u64) -
 /// The last crash, preceded by the one before it if that was not yet healed when the last was due.
 fn last_series(mut crashes: Vec<&FaultEntry>) -> Vec<&FaultEntry> {
     let count = match crashes[..] {
-        [.., before, last] if last.planned.is_some_and(|(due, _)| due <= end(before)) => 2,
+        [.., before, last] if last.planned.is_some_and(|[due, _]| due <= end(before)) => 2,
         _ => 1,
     };
     crashes.split_off(crashes.len().saturating_sub(count))

@@ -2,52 +2,27 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use serde::Deserialize;
+use growler_plan::FaultEntry;
+use growler_plan::site::DiskCall;
+use growler_plan::undone::{Undone, UndoneChange};
 
-use crate::plan::FaultEntry;
 use crate::text::words::{counted, displayed, grouped, join_and, seconds};
 
 const PATH_CHARS_MAX: usize = 120;
 
-/// The file changes that one node lost in one fault.
-#[derive(Debug, Default, Deserialize)]
-#[serde(default)]
-struct NodeLoss {
-    file_systems: Vec<String>,
-    changes: Vec<Change>,
-    /// The number of lost changes that `changes` does not list.
-    omitted: u64,
-}
-
-#[derive(Debug, Default, Deserialize)]
-#[serde(default)]
-struct Change {
-    call: String,
-    path: String,
-    /// The path without its numbers and random parts.
-    site: String,
-    from: Option<String>,
-    bytes: u64,
-    sync_failed: bool,
-}
-
 /// A change, and the node that lost it.
-type Lost<'a> = (&'a str, &'a Change);
-
-fn losses(fault: &FaultEntry) -> BTreeMap<String, NodeLoss> {
-    Deserialize::deserialize(&fault.evidence["undone"]).unwrap_or_default()
-}
+type Lost<'a> = (&'a str, &'a UndoneChange);
 
 /// For each kind of file change, the number of a run's faults that lost one. A kind is a system call and a path without its
 /// numbers and random parts. Rare changes are shown first, because what every power loss undoes seldom explains a failure.
 #[derive(Debug)]
-pub(crate) struct Rarity(BTreeMap<(String, String), usize>);
+pub(crate) struct Rarity(BTreeMap<(DiskCall, String), usize>);
 
 impl Rarity {
     pub(crate) fn among<'a>(faults: impl Iterator<Item = &'a FaultEntry>) -> Self {
         let mut counts = BTreeMap::new();
         for fault in faults {
-            let changes = losses(fault).into_values().flat_map(|loss| loss.changes);
+            let changes = fault.losses().into_values().flat_map(|loss| loss.changes);
             for site in BTreeSet::from_iter(changes.map(|change| (change.call, change.site))) {
                 *counts.entry(site).or_default() += 1;
             }
@@ -56,11 +31,11 @@ impl Rarity {
     }
 
     /// The number of faults that lost this kind of change. A failed sync counts as 0, so that it ranks before all others.
-    fn count(&self, change: &Change) -> usize {
+    fn count(&self, change: &UndoneChange) -> usize {
         if change.sync_failed {
             return 0;
         }
-        self.0.get(&(change.call.clone(), change.site.clone())).copied().unwrap_or(0)
+        self.0.get(&(change.call, change.site.clone())).copied().unwrap_or(0)
     }
 
     /// A sentence for each of `faults` that lost anything on `node`, or on any node if that is `None`. Each names at most
@@ -81,7 +56,7 @@ impl Rarity {
     /// could: the unlink of a on n1; …`. Also returns, for sorting, how many faults lost the first change that it names. `None`
     /// if it undid nothing there.
     fn sentence(&self, fault: &FaultEntry, node: Option<&str>, named_max: usize) -> Option<(usize, String)> {
-        let mut losses = losses(fault);
+        let mut losses = fault.losses();
         losses.retain(|name, _| node.is_none_or(|node| node == name));
         let by_node = losses
             .iter()
@@ -90,7 +65,8 @@ impl Rarity {
         let mut alike = grouped(by_node.map(|(node, change)| ((&change.call, &change.path), (node, change))));
         // The creation of a temporary file goes last, because its rename already implies it.
         let renamed = BTreeSet::from_iter(alike.iter().filter_map(|(_, lost)| lost[0].1.from.as_ref()));
-        let is_temporary = |change: &Change| change.call == "create" && renamed.contains(&change.path);
+        let is_temporary =
+            |change: &UndoneChange| change.call == DiskCall::Create && renamed.contains(&change.path);
         alike.sort_by_key(|(_, lost)| (is_temporary(lost[0].1), self.count(lost[0].1)));
         let rarest = self.count(alike.first()?.1[0].1);
 
@@ -109,7 +85,7 @@ impl Rarity {
 }
 
 /// A clause that names the file systems on which all these losses are possible: `, as ext4 or XFS could`. Empty if there is none.
-fn imitated(losses: &BTreeMap<String, NodeLoss>) -> String {
+fn imitated(losses: &BTreeMap<String, Undone>) -> String {
     let first = losses.values().take(1).flat_map(|loss| &loss.file_systems);
     let common =
         Vec::from_iter(first.filter(|name| losses.values().all(|loss| loss.file_systems.contains(name))));
@@ -123,16 +99,19 @@ fn imitated(losses: &BTreeMap<String, NodeLoss>) -> String {
 fn describe(lost: &[Lost<'_>]) -> String {
     let (_, change) = lost[0];
     let path = displayed(&change.path, PATH_CHARS_MAX);
-    let what = match (change.call.as_str(), &change.from) {
-        ("write", _) => {
-            let most = lost.iter().map(|(_, change)| change.bytes).max().unwrap_or(0);
-            let bound = if lost.iter().all(|(_, change)| change.bytes == most) { "" } else { "up to " };
+    let what = match (change.call, &change.from) {
+        (DiskCall::Write, _) => {
+            let most = lost.iter().map(|(_, change)| change.bytes.unwrap_or(0)).max().unwrap_or(0);
+            let bound =
+                if lost.iter().all(|(_, change)| change.bytes.unwrap_or(0) == most) { "" } else { "up to " };
             format!("{bound}{} of {path}", counted(most, "byte"))
         }
-        ("rename", Some(from)) => format!("the rename of {} to {path}", displayed(from, PATH_CHARS_MAX)),
-        ("create", _) => format!("the creation of {path}"),
-        ("truncate", _) => format!("a change of the size of {path}"),
-        (call, _) => format!("the {} of {path}", displayed(call, PATH_CHARS_MAX)),
+        (DiskCall::Rename, Some(from)) => {
+            format!("the rename of {} to {path}", displayed(from, PATH_CHARS_MAX))
+        }
+        (DiskCall::Create, _) => format!("the creation of {path}"),
+        (DiskCall::Truncate, _) => format!("a change of the size of {path}"),
+        (call, _) => format!("the {call} of {path}"),
     };
     let nodes = Vec::from_iter(lost.iter().map(|(node, _)| *node));
     let cause =

@@ -2,17 +2,18 @@
 //!
 //! Growler's *own delay* is the latency that the harness itself adds when it is short of CPU.
 
+use growler_plan::Plan;
+
 use super::Objective;
 use crate::analysis::performance::for_each_sample;
 use crate::files::test_file::TestFile;
 use crate::history::long::Operations;
-use crate::plan::PlanFile;
 use crate::verdict::figures::{Measurement, Metric, Performance};
 
 pub(super) struct Observations<'r, 'h> {
     pub(super) operations: Operations<'h>,
     pub(super) test: Option<&'r TestFile>,
-    pub(super) plan: Option<&'r PlanFile>,
+    pub(super) plan: Option<&'r Plan>,
     pub(super) performance: Option<&'r Performance>,
     /// Whether the run was interrupted, or its environment failed.
     pub(super) is_broken: bool,

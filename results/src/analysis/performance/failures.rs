@@ -11,11 +11,11 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use growler_checker::dynamodb::error_class::ErrorClass;
+use growler_plan::{FaultOutcome, Plan};
 
 use super::requests::{Load, Origin, Request};
 use crate::files::test_file::TestFile;
 use crate::history::long::Operations;
-use crate::plan::{FaultOutcome, PlanFile};
 use crate::text::words::clipped;
 use crate::verdict::{FailedRequests, RunEnd};
 
@@ -29,7 +29,7 @@ pub(crate) fn failed_requests(
     operations: Operations<'_>,
     test: &TestFile,
     end: &RunEnd,
-    plan: Option<&PlanFile>,
+    plan: Option<&Plan>,
 ) -> Option<FailedRequests> {
     // Without its plan, the times of a run's faults are unknown.
     if !end.coverage.faults.is_empty() && plan.is_none() {
@@ -88,7 +88,7 @@ pub(crate) fn failed_requests(
 }
 
 /// The start time, in ns, and the target nodes of each `corrupt` fault that took effect.
-fn corruptions(plan: Option<&PlanFile>) -> Vec<(u64, &[String])> {
+fn corruptions(plan: Option<&Plan>) -> Vec<(u64, &[String])> {
     let faults = plan
         .into_iter()
         .flat_map(|plan| &plan.faults)

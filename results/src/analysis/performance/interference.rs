@@ -14,13 +14,14 @@
 //! | `survivor.availability` | any of the time under faults was affected |
 //! | `baseline.*`, either table's throughput, `quiet.goodput` without `--rate` | any of the main phase was affected |
 
+use growler_plan::Plan;
+
 use super::requests::{Load, Origin, Request};
 use super::{measure, neighbours};
 use crate::analysis::availability::overlaps;
 use crate::files::phase_kind::PhaseKind;
 use crate::files::test_file::{Neighbours, Recovery, TestFile};
 use crate::history::long::Operations;
-use crate::plan::PlanFile;
 use crate::verdict::busy_time::BusyTime;
 use crate::verdict::figures::{
     BASELINE, Evaluation, Figure, Metric, NOISY, Performance, QUIET, SURVIVOR, Scope, Status,
@@ -99,7 +100,7 @@ struct AffectedLoad {
 }
 
 impl Interference {
-    pub(crate) fn of(operations: Operations<'_>, test: Option<&TestFile>, plan: Option<&PlanFile>) -> Self {
+    pub(crate) fn of(operations: Operations<'_>, test: Option<&TestFile>, plan: Option<&Plan>) -> Self {
         let Some(test) = test else { return Self::default() };
         let busy = BusyTime::of(test);
         let load = (!busy.windows.is_empty()).then(|| Load::of(operations, Some(test), plan)).flatten();

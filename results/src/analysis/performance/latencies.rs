@@ -1,9 +1,10 @@
 //! The latencies behind a percentile, for objectives that count the requests beyond their limit.
 
+use growler_plan::Plan;
+
 use super::requests::{Load, Origin, Request};
 use crate::files::test_file::TestFile;
 use crate::history::long::Operations;
-use crate::plan::PlanFile;
 use crate::verdict::busy_time::BusyTime;
 use crate::verdict::figures::{BASELINE, Figure, NOISY, QUIET, Scope};
 
@@ -20,7 +21,7 @@ pub(crate) struct Sample {
 pub(crate) fn for_each_sample(
     operations: Operations<'_>,
     test: Option<&TestFile>,
-    plan: Option<&PlanFile>,
+    plan: Option<&Plan>,
     figure: &Figure,
     visit: &mut dyn FnMut(Sample),
 ) {

@@ -7,13 +7,14 @@
 
 use std::ops::Range;
 
+use growler_plan::{FaultOutcome, Plan};
+
 use super::measure::Tally;
 use super::requests::{Load, Origin, Request};
 use crate::analysis::availability::overlaps;
 use crate::files::test_file::Neighbours;
 use crate::history::long::Operations;
 use crate::history::requests::{is_available, is_request, is_throttled};
-use crate::plan::{FaultOutcome, PlanFile};
 use crate::text::words::count;
 use crate::verdict::figures::{
     BASELINE, Figure, Measurement, Metric, NOISY, Performance, QUIET, SURVIVOR, Scope,
@@ -115,7 +116,7 @@ pub(super) fn add_survivor(
     operations: Operations<'_>,
     load: &Load<'_>,
     neighbours: &Neighbours,
-    plan: &PlanFile,
+    plan: &Plan,
 ) {
     let (mut sent, mut served) = (0, 0);
     let others = load.disturbances_except(plan, |fault| fault.fault == CELL);
@@ -130,7 +131,7 @@ pub(super) fn add_survivor(
     operations.each_chunk(&mut |operations| {
         for fault in &cells {
             let Some((from, to)) = fault.window(load.period.end) else { continue };
-            let from = fault.planned.map_or(from, |(due, _)| due.min(from));
+            let from = fault.planned.map_or(from, |[due, _]| due.min(from));
             let is_killed = |node: &str| fault.targets.iter().any(|target| target == node);
             let survives = |nodes: &[String]| !nodes.is_empty() && !nodes.iter().any(|node| is_killed(node));
             let (quiet, noisy) = (survives(&neighbours.quiet_nodes), survives(&neighbours.noisy_nodes));

@@ -11,6 +11,8 @@
 use std::ops::Range;
 use std::sync::Arc;
 
+use growler_plan::{FaultEntry, Plan};
+
 use crate::analysis::availability::{disturbances, overlaps};
 use crate::files::phase_kind::PhaseKind;
 use crate::files::recording::clients_of;
@@ -18,7 +20,6 @@ use crate::files::test_file::{Pacing, Recovery, TestFile, Timings};
 use crate::history::long::Operations;
 use crate::history::requests::Requests;
 pub(super) use crate::history::requests::{Origin, Request};
-use crate::plan::{FaultEntry, PlanFile};
 
 /// The cap on requests that were due but never sent, as a multiple of those sent. Counting more would only cost time, because the
 /// median already falls among the unsent ones.
@@ -42,7 +43,7 @@ impl<'a> Load<'a> {
     pub(super) fn of(
         operations: Operations<'_>,
         test: Option<&'a TestFile>,
-        plan: Option<&PlanFile>,
+        plan: Option<&Plan>,
     ) -> Option<Self> {
         let sent = match operations {
             Operations::Short(operations) => Arc::new(Requests::of(operations, clients_of(test))),
@@ -56,7 +57,7 @@ impl<'a> Load<'a> {
             return None;
         }
         let windows =
-            |test: &TestFile| disturbances(plan.unwrap_or(&PlanFile::default()), &test.timings, period.end);
+            |test: &TestFile| disturbances(plan.unwrap_or(&Plan::default()), &test.timings, period.end);
         Some(Self {
             adjust: None,
             fault_windows: test.map(windows).unwrap_or_default(),
@@ -85,7 +86,7 @@ impl<'a> Load<'a> {
     /// The windows of the faults and their recoveries, without the faults that `is_left_out` selects.
     pub(super) fn disturbances_except(
         &self,
-        plan: &PlanFile,
+        plan: &Plan,
         is_left_out: impl Fn(&FaultEntry) -> bool,
     ) -> Vec<(u64, u64)> {
         let faults: Vec<_> = plan.faults.iter().filter(|fault| !is_left_out(fault)).cloned().collect();
@@ -95,7 +96,7 @@ impl<'a> Load<'a> {
         };
         let timings =
             Timings { recoveries: faults.iter().filter_map(recovery).collect(), ..Timings::default() };
-        disturbances(&PlanFile { faults, ..PlanFile::default() }, &timings, self.period.end)
+        disturbances(&Plan { faults, ..Plan::default() }, &timings, self.period.end)
     }
 
     /// Synthesizes the requests that were due but still unsent when the load ended, up to `UNSENT_PER_SENT` for each one sent.

@@ -17,12 +17,12 @@ use std::ops::Range;
 
 use growler_checker::collections::index_sort::IndexSort;
 use growler_checker::finding::facts::run::{Period, RunFacts};
+use growler_plan::{FaultEntry, FaultOutcome, Plan};
 
 use super::measure::starvation;
 use super::requests::{Load, Origin, Request};
 use crate::files::phase_kind::PhaseKind;
 use crate::files::test_file::TestFile;
-use crate::plan::{FaultEntry, FaultOutcome, PlanFile};
 use crate::text::words::{duration, seconds, share};
 use crate::verdict::busy_time::BusyTime;
 use crate::verdict::figures::Unit;
@@ -133,7 +133,7 @@ impl Completions {
 }
 
 /// The outcome of each surge that began, in order.
-pub(super) fn surge_outcomes(load: &Load<'_>, test: &TestFile, plan: &PlanFile) -> Vec<SurgeOutcome> {
+pub(super) fn surge_outcomes(load: &Load<'_>, test: &TestFile, plan: &Plan) -> Vec<SurgeOutcome> {
     let is_surge = |fault: &FaultEntry| fault.fault == SURGE;
     let surges = plan.faults.iter().filter(|fault| is_surge(fault));
     let mut surges: Vec<_> =

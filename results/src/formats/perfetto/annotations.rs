@@ -5,12 +5,12 @@ use std::io;
 
 use growler_checker::collections::index_sort::IndexSort;
 use growler_checker::history::{Event, History};
+use growler_plan::FaultOutcome;
 use serde_json::{Value, json};
 
 use super::writer::{Slice, Writer};
 use crate::files::contents::{Contents, ReportError};
 use crate::files::run::RunFolder;
-use crate::plan::FaultOutcome;
 use crate::text::words::{clipped, counted_up};
 use crate::verdict::Results;
 

@@ -3,11 +3,11 @@
 use growler_checker::finding::details::{Replicas, WriteStatus};
 use growler_checker::history::{Operation, Version};
 use growler_checker::verdict::Anomaly;
+use growler_plan::Plan;
 use serde::Serialize;
 
 use super::cells::source;
 use crate::narrative::Step;
-use crate::plan::PlanFile;
 use crate::text::words::{clipped, join_and, seconds};
 
 /// The writes that some replica lacks.
@@ -59,7 +59,7 @@ pub(super) fn missing(
     anomaly: &Anomaly,
     compared: &Replicas,
     of_key: &[Operation<'_>],
-    plan: Option<&PlanFile>,
+    plan: Option<&Plan>,
     run_ns: u64,
 ) -> Missing {
     let find = |index: &u64| of_key.binary_search_by_key(index, |op| op.index).ok().map(|at| &of_key[at]);
@@ -86,7 +86,7 @@ fn write_row(
     op: &Operation<'_>,
     by: &[(&Operation<'_>, Option<WriteStatus>)],
     proof: bool,
-    plan: Option<&PlanFile>,
+    plan: Option<&Plan>,
     run_ns: u64,
 ) -> Write {
     let nodes = |what: WriteStatus| {
@@ -123,11 +123,10 @@ fn plain(version: &Version) -> String {
 #[cfg(test)]
 pub(super) mod tests {
     use growler_checker::evaluation::details::{Setting, details_of};
-    use growler_checker::history::{Event, HistoryBuilder, REPLICA_READ};
+    use growler_checker::history::{Event, HistoryBuilder, REPLICA_READ, pair};
     use serde_json::{Value, json};
 
     use super::*;
-    use growler_checker::history::pair;
 
     fn dressed(history: HistoryBuilder, node: &str, version: Value, context: Value) -> HistoryBuilder {
         let node = node.to_owned();

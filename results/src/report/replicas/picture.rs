@@ -7,13 +7,13 @@
 
 use growler_checker::evaluation::details::is_write;
 use growler_checker::history::{Operation, Outcome, REPLICA_READ};
+use growler_plan::FaultEntry;
 use serde::Serialize;
 
 use super::cells::ReplicaValue;
 use super::missing::Missing;
 use crate::analysis::finding_context::title;
 use crate::narrative::{fault_sentence, label};
-use crate::plan::FaultEntry;
 use crate::report::axis::{TimeTick, round_times, rounded};
 use crate::text::words::seconds;
 
@@ -316,13 +316,12 @@ fn fitted(text: &str, width: f64) -> String {
 
 #[cfg(test)]
 mod tests {
-    use growler_checker::history::{Event, HistoryBuilder};
+    use growler_checker::history::{Event, HistoryBuilder, pair};
+    use growler_plan::Plan;
     use serde_json::json;
 
     use super::*;
-    use crate::plan::PlanFile;
     use crate::report::replicas::missing::tests::found;
-    use growler_checker::history::pair;
 
     fn at(history: HistoryBuilder, node: &str, times_ms: [u64; 2], version: &str, clock: u64) -> Vec<Event> {
         let mut events = history.events();
@@ -345,7 +344,7 @@ mod tests {
         events.extend(at(read(1), "n2", [9_500, 10_000], "n1/1:1", 1));
         (0..).zip(&mut events).for_each(|(index, event)| event.index = index);
         let operations = pair(&events).unwrap();
-        let plan: PlanFile = serde_json::from_value(
+        let plan: Plan = serde_json::from_value(
             json!({"faults": [{"fault": "partition", "targets": ["n2"], "actual": [1_500_000_000, 6_000_000_000_u64]}]}),
         )
         .unwrap();

@@ -27,6 +27,7 @@
 use std::time::Duration;
 
 use growler_checker::finding::{Note, NoteKind};
+use growler_plan::ExitKind;
 
 use super::crash_causes::{self, Cause, Judgement};
 use super::supervised::End;
@@ -34,7 +35,7 @@ use super::{Cover, Downtime, Excuse, Log, NodeVerdict};
 use crate::text::words::{counted, seconds};
 use crate::verdict::Crash;
 use crate::verdict::node_events::{
-    Action, Controller, Exit, ExitKind, Intervention, NodeEvent, Period, ProcessEnd, Time,
+    Action, Controller, Exit, Intervention, NodeEvent, Period, ProcessEnd, Time,
 };
 
 const MAY_HAVE_CRASHED: &str = "a node may have crashed unseen";

@@ -10,11 +10,12 @@ use growler_checker::finding::Finding;
 use growler_checker::finding::facts::eventual::EventualFacts;
 use growler_checker::finding::facts::run::RunFacts;
 use growler_checker::verdict::Anomaly;
+use growler_plan::ExitKind;
 
 use self::story::Failure::{Exits, Hangs, Rejects, Throttles};
 use self::story::{Story, at, busy, client_link, exit, failed_heal, intervention, period, shortage};
 use super::*;
-use crate::verdict::node_events::{EndCause, ExitKind, Occasion, ProcessEnd, Reach};
+use crate::verdict::node_events::{EndCause, Occasion, ProcessEnd, Reach};
 use crate::verdict::{Results, Verdict, run_finding, run_report};
 
 const CONTROLLERS: [Controller; 5] = [Local, Stack, Agent, Commands, External];

@@ -1,6 +1,6 @@
 //! The search against a seeded, flaky oracle with a virtual clock.
 
-use growler_nemesis::PlannedFault;
+use growler_plan::FaultEntry;
 use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
 
@@ -54,7 +54,11 @@ fn fake(seed: u64, rate: fn(&Candidate) -> f64) -> Fake {
 fn original() -> Candidate {
     let fault = |n: u64| {
         let start = (1 + n / 2 * 4) * SECOND + n % 2 * SECOND / 2;
-        PlannedFault { fault: n.to_string(), planned: [start, start + 2 * SECOND], ..PlannedFault::default() }
+        FaultEntry {
+            fault: n.to_string(),
+            planned: Some([start, start + 2 * SECOND]),
+            ..FaultEntry::default()
+        }
     };
     Candidate {
         faults: (0..28).map(fault).collect(),
@@ -104,7 +108,7 @@ fn a_failure_may_need_no_fault_or_a_late_one() {
     let best = shrink(&original(), &[], LIMITS, &mut fake(1, |_| 1.0)).best.unwrap();
     assert_eq!(best.describe(), "0 faults, 1s, 1 client, 1 key");
     let late =
-        |c: &Candidate| f64::from(c.faults.iter().any(|f| f.fault == "20" && f.planned[0] > 41 * SECOND - 1));
+        |c: &Candidate| f64::from(c.faults.iter().any(|f| f.fault == "20" && f.due()[0] > 41 * SECOND - 1));
     let best = shrink(&original(), &[39 * SECOND], LIMITS, &mut fake(1, late)).best.unwrap();
     assert_eq!((names(&best), best.time.as_secs()), (vec!["20"], 47));
 }

@@ -16,7 +16,7 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use growler_clock::{Moment, timeout};
-use growler_nemesis::cluster::NodeName;
+use growler_plan::NodeName;
 use tokio::net::TcpStream;
 use tokio::time::sleep;
 

@@ -10,12 +10,11 @@ use std::time::Instant;
 use async_trait::async_trait;
 use futures_util::future::join_all;
 use growler_checker::collections::collect_tree::CollectTree;
-use growler_nemesis::ProxyNetwork;
 use growler_nemesis::agent::plans::split_links;
 use growler_nemesis::agent::protocol::{Effect, Filter, Loss, PeerRule};
-use growler_nemesis::cluster::{
-    CLIENTS, ClusterError, Flaw, Grudge, Impairment, Impairments, Network, NodeName,
-};
+use growler_nemesis::cluster::{ClusterError, Flaw, Impairment, Impairments, Network};
+use growler_nemesis::network::proxy::ProxyNetwork;
+use growler_plan::{CLIENTS, Grudge, NodeName};
 use growler_results::text::redaction::known::masked_output;
 
 use super::Agents;

@@ -14,7 +14,8 @@ mod pending_start;
 use std::time::Instant;
 
 use async_trait::async_trait;
-use growler_nemesis::cluster::{NodeName, ProcessState};
+use growler_nemesis::cluster::ProcessState;
+use growler_plan::NodeName;
 use growler_results::text::redaction::known::masked_output;
 
 use super::{CommandRunner, InFlight, Origin, Outage};

@@ -6,7 +6,7 @@
 //! `status` whether one node runs. An *external* node is one that the cluster file's commands control, not a child process of
 //! growler.
 
-use growler_nemesis::cluster::NodeName;
+use growler_plan::NodeName;
 
 use super::{CommandRunner, Existence, FIRST_OBSERVATIONS, LOOK_EVERY};
 use crate::spec::{Condition, Variables};

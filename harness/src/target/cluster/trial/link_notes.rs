@@ -5,8 +5,8 @@
 use std::collections::BTreeSet;
 
 use growler_checker::finding::{Note, NoteKind};
-use growler_nemesis::Plan;
 use growler_nemesis::fault::network::cut_links::{LinkDoubts, NodePair};
+use growler_plan::Plan;
 
 use crate::target::cluster::OwnCluster;
 
@@ -44,7 +44,7 @@ fn name(links: &BTreeSet<NodePair>) -> String {
 
 #[cfg(test)]
 mod tests {
-    use growler_nemesis::PlannedFault;
+    use growler_plan::FaultEntry;
     use serde_json::json;
 
     use super::*;
@@ -56,8 +56,8 @@ mod tests {
             json!({ "a": { "b": "confirmed", "d": "confirmed" } }),
             json!(null),
         ];
-        let faults = links
-            .map(|links| PlannedFault { evidence: json!({ "links": links }), ..PlannedFault::default() });
+        let faults =
+            links.map(|links| FaultEntry { evidence: json!({ "links": links }), ..FaultEntry::default() });
 
         let found = sentences(&Plan { seed: 0, faults: faults.into() });
         assert!(found[0].contains("leaked between a and d:"), "{found:?}");

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use growler_checker::anomaly::admits;
+use growler_plan::ExitKind;
 
 use self::Failure::{Exits, Hangs, LostTable, Rejects, Throttles};
 use crate::verdict::busy_time::BusyPeriod;

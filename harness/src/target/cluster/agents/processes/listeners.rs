@@ -9,7 +9,8 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use growler_clock::timeout;
-use growler_nemesis::cluster::{NodeName, ProcessState};
+use growler_nemesis::cluster::ProcessState;
+use growler_plan::NodeName;
 use growler_results::text::redaction::known::masked_output;
 use tokio::net::TcpStream;
 use tokio::time::sleep;

@@ -2,48 +2,61 @@
 
 use std::collections::BTreeMap;
 
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
-use super::site::{DiskCall, Site, masked};
+use crate::entry::FaultEntry;
+use crate::nodes::NodeName;
+use crate::site::{DiskCall, Site, masked};
 
 /// The most changes that are listed for one node, and for one site.
 const LISTED_MAX: usize = 20;
 const LISTED_PER_SITE: usize = 3;
 
 /// The changes that one disk lost at one time.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
 pub struct Undone {
     /// The file systems that would have lost the same. Empty if only a failed sync lost it.
-    pub(crate) file_systems: Vec<&'static str>,
+    pub file_systems: Vec<String>,
     /// Those of failed syncs come first, and then those of the sites with the fewest lost calls.
-    pub(crate) changes: Vec<UndoneChange>,
+    pub changes: Vec<UndoneChange>,
     /// How many more there were.
-    pub(crate) omitted: usize,
+    pub omitted: u64,
 }
 
 /// The lost calls of one kind on one path.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-pub(crate) struct UndoneChange {
-    pub(crate) call: DiskCall,
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct UndoneChange {
+    pub call: DiskCall,
     /// Relative to the data directory. For a rename, the new name.
-    pub(crate) path: String,
+    pub path: String,
     /// The path of its site, with `*` for numbers and random parts.
-    pub(crate) site: String,
+    #[serde(default)]
+    pub site: String,
     /// The old name of a rename.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) from: Option<String>,
+    pub from: Option<String>,
     /// The lost bytes of writes.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) bytes: Option<u64>,
+    pub bytes: Option<u64>,
     /// Whether a sync of the file had failed.
-    #[serde(skip_serializing_if = "std::ops::Not::not")]
-    pub(crate) sync_failed: bool,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub sync_failed: bool,
+    /// How many calls it stands for. It only ranks the changes, and is not stored.
     #[serde(skip)]
-    pub(crate) calls: u64,
+    pub calls: u64,
+}
+
+impl FaultEntry {
+    /// What each node's disk lost through this fault. Empty if the evidence is missing or malformed.
+    #[must_use]
+    pub fn losses(&self) -> BTreeMap<NodeName, Undone> {
+        Deserialize::deserialize(&self.evidence["undone"]).unwrap_or_default()
+    }
 }
 
 impl UndoneChange {
-    pub(crate) fn new(call: DiskCall, path: &str) -> Self {
+    pub fn new(call: DiskCall, path: &str) -> Self {
         let site = Site::new(call, path).path;
         Self { call, path: masked(path), site, from: None, bytes: None, sync_failed: false, calls: 1 }
     }
@@ -51,7 +64,7 @@ impl UndoneChange {
 
 impl Undone {
     /// Keeps the rarest changes. A busy log loses writes in every power loss, and seldom explains a failure.
-    pub(crate) fn new(file_systems: Vec<&'static str>, changes: Vec<UndoneChange>) -> Self {
+    pub fn new(file_systems: Vec<String>, changes: Vec<UndoneChange>) -> Self {
         let mut by_site: BTreeMap<_, Vec<UndoneChange>> = BTreeMap::new();
         for change in merged(changes) {
             by_site.entry((change.sync_failed, change.call, change.site.clone())).or_default().push(change);
@@ -64,7 +77,7 @@ impl Undone {
         let count: usize = sites.iter().map(Vec::len).sum();
         let listed = sites.into_iter().flat_map(|changes| changes.into_iter().take(LISTED_PER_SITE));
         let changes = Vec::from_iter(listed.take(LISTED_MAX));
-        Self { file_systems, omitted: count - changes.len(), changes }
+        Self { file_systems, omitted: (count - changes.len()) as u64, changes }
     }
 }
 

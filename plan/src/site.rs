@@ -6,7 +6,7 @@ use std::sync::OnceLock;
 use serde::{Deserialize, Serialize};
 
 /// Stands for the numbers and random parts of a path.
-pub(crate) const ANY: &str = "*";
+pub const ANY: &str = "*";
 
 static MASK: OnceLock<fn(&str) -> String> = OnceLock::new();
 
@@ -16,7 +16,8 @@ pub fn mask_paths_with(mask: fn(&str) -> String) {
     MASK.get_or_init(|| mask);
 }
 
-pub(crate) fn masked(path: &str) -> String {
+/// The path without its secrets.
+pub fn masked(path: &str) -> String {
     MASK.get().map_or_else(|| path.to_owned(), |mask| mask(path))
 }
 
@@ -52,7 +53,7 @@ pub struct Site {
 /// Whether the call at a site takes effect before the crash.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub(crate) enum Moment {
+pub enum Moment {
     Before,
     After,
 }
@@ -60,10 +61,10 @@ pub(crate) enum Moment {
 /// Where a crash strikes.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct CrashPoint {
-    pub(crate) moment: Moment,
-    pub(crate) call: DiskCall,
-    pub(crate) path: String,
+pub struct CrashPoint {
+    pub moment: Moment,
+    pub call: DiskCall,
+    pub path: String,
 }
 
 impl Site {
@@ -78,7 +79,7 @@ impl Site {
     }
 
     /// The same with `*` for its extension, if that may be a word or not: `db`, or six random letters from `mkstemp`.
-    pub(crate) fn with_any_extension(&self) -> Option<Self> {
+    pub fn with_any_extension(&self) -> Option<Self> {
         let (stem, extension) =
             self.path.rsplit_once('.').filter(|(_, extension)| !extension.contains('/'))?;
         let is_doubtful = is_hexadecimal(extension) || extension.len() >= 6 || extension.contains(ANY);
@@ -86,7 +87,7 @@ impl Site {
     }
 
     /// The point of its next crash, after so many. The moments alternate.
-    pub(crate) fn point(&self, strikes: u32) -> CrashPoint {
+    pub fn point(&self, strikes: u32) -> CrashPoint {
         // Before a create, nothing has happened yet.
         let is_after = (self.call == DiskCall::Create) == strikes.is_multiple_of(2);
         let moment = if is_after { Moment::After } else { Moment::Before };
@@ -96,20 +97,33 @@ impl Site {
 
 impl CrashPoint {
     /// Whether a power loss at this point would undo the call.
-    pub(crate) fn follows_unsynced_call(&self) -> bool {
+    pub fn follows_unsynced_call(&self) -> bool {
         self.moment == Moment::After && self.call != DiskCall::Sync
     }
 
-    pub(crate) fn site(&self) -> Site {
+    pub fn site(&self) -> Site {
         Site::new(self.call, &self.path)
+    }
+}
+
+/// Its name in a plan.
+impl fmt::Display for DiskCall {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.serialize(f)
+    }
+}
+
+/// Its name in a plan.
+impl fmt::Display for Moment {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.serialize(f)
     }
 }
 
 /// `sync wal/*.log`.
 impl fmt::Display for Site {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let call = format!("{:?}", self.call).to_lowercase();
-        write!(f, "{call} {}", self.path)
+        write!(f, "{} {}", self.call, self.path)
     }
 }
 
