@@ -1,7 +1,7 @@
 //! The request for a random plan, and the random choices that several kinds of fault share.
 //!
 //! Each kind draws its own targets and detail from a [`Draw`]. Its variants are dealt from a shuffled deck, so that a plan
-//! shows all of them before it repeats one. The order of random calls is part of what a seed means: do not change it.
+//! shows all of them before it repeats one.
 
 use std::any::Any;
 use std::collections::BTreeMap;

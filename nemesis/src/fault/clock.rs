@@ -6,9 +6,9 @@ use std::ops::RangeInclusive;
 use async_trait::async_trait;
 use futures_util::future::join_all;
 use growler_plan::{FaultEntry, NodeName};
+use rand::RngExt;
 use rand::rngs::ChaCha8Rng;
 use rand::seq::IndexedRandom;
-use rand::{RngExt, SeedableRng};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
@@ -235,14 +235,11 @@ pub(super) fn sign(rng: &mut ChaCha8Rng) -> i64 {
     *[-1, 1].choose(rng).unwrap_or(&1)
 }
 
-/// Sometimes adds strobes to a detail. They come from a random stream of their own, so they do not change the rest of a seed's plan.
-fn with_strobes(mut detail: Value, targets: &[NodeName], plan: &ChaCha8Rng) -> Value {
-    let mut rng = ChaCha8Rng::from_seed(plan.get_seed());
-    rng.set_stream(plan.get_word_pos() as u64 + 1);
+/// Sometimes adds strobes to a detail.
+fn with_strobes(mut detail: Value, targets: &[NodeName], rng: &mut ChaCha8Rng) -> Value {
     if rng.random_bool(STROBING) {
         let strobe = |node| {
-            let sign = if rng.random_bool(0.5) { 1 } else { -1 };
-            let offset_ns = sign * rng.random_range(STROBE_OFFSET_MS) * 1_000_000;
+            let offset_ns = sign(rng) * rng.random_range(STROBE_OFFSET_MS) * 1_000_000;
             (node, Strobe { offset_ns, period_ms: rng.random_range(STROBE_PERIOD_MS) })
         };
         detail["strobes"] = json!(targets.iter().map(strobe).collect::<BTreeMap<_, _>>());
