@@ -4,13 +4,14 @@
 //! fraction of a second and leave nothing behind.
 
 use std::collections::BTreeMap;
+use std::fs::Permissions;
 use std::io;
+use std::os::unix::fs::PermissionsExt;
 use std::sync::Arc;
 use std::time::Duration;
 
 use growler_plan::{CLIENTS, Grudge};
 use nix::sys::resource::{Resource, getrlimit};
-use nix::unistd::mkdtemp;
 use serde::Serialize;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
@@ -189,14 +190,16 @@ fn expect(processes: &LocalProcesses, state: ProcessState, seen: &str) -> Result
 
 fn clock_page() -> Result<String, String> {
     // A new private directory, so that no link that another user planted is followed.
-    let folder = mkdtemp(&std::env::temp_dir().join("growler-doctor-XXXXXX")).map_err(|e| e.to_string())?;
-    let path = folder.join("clock");
+    let folder = tempfile::Builder::new()
+        .prefix("growler-doctor-")
+        .permissions(Permissions::from_mode(0o700))
+        .tempdir()
+        .map_err(|e| e.to_string())?;
+    let path = folder.path().join("clock");
     let no_node = Arc::new(|_| Box::pin(async { Err("no node".to_owned()) }) as _);
-    let created = page::ClockPages::create(BTreeMap::from([(NODE.to_owned(), path.clone())]), no_node);
-    let words = std::fs::read(&path);
-    let _ = std::fs::remove_dir_all(&folder);
-    created.map_err(|e| e.to_string())?;
-    match words {
+    page::ClockPages::create(BTreeMap::from([(NODE.to_owned(), path.clone())]), no_node)
+        .map_err(|e| e.to_string())?;
+    match std::fs::read(&path) {
         Ok(bytes) if bytes.starts_with(&page::MAGIC.to_le_bytes()) => Ok(format!(
             "a page was written to {}; the bundled store reads such pages",
             std::env::temp_dir().display()

@@ -9,7 +9,7 @@ mod linux;
 #[cfg(target_os = "macos")]
 mod macos;
 pub mod mark;
-pub(crate) mod proc_net;
+pub mod proc_net;
 pub mod proc_stat;
 pub mod server_watch;
 #[cfg(target_os = "macos")]

@@ -3,6 +3,7 @@
 use std::path::Path;
 
 use nix::sys::resource::{RLIM_INFINITY, Resource, getrlimit};
+use procfs_core::{FromRead, ProcessCGroups};
 
 /// The files of a cgroup version.
 struct Controller {
@@ -50,14 +51,14 @@ pub(super) fn under_rlimits() -> Option<u64> {
 /// What the files under this root allow.
 fn under(root: &Path) -> Option<u64> {
     let mut least = field(&read(&root.join("proc/meminfo")), "MemAvailable:");
-    for line in read(&root.join("proc/self/cgroup")).lines() {
-        let (controller, group) = match line.splitn(3, ':').collect::<Vec<_>>()[..] {
-            [_, "", group] => (&V2, group),
-            [_, names, group] if names.split(',').any(|name| name == "memory") => (&V1, group),
+    for cgroup in ProcessCGroups::from_file(root.join("proc/self/cgroup")).into_iter().flatten() {
+        let controller = match &cgroup.controllers[..] {
+            [] => &V2,
+            names if names.iter().any(|name| name == "memory") => &V1,
             _ => continue,
         };
         // The limits of all ancestors apply. In a container, only the topmost directory may exist.
-        let groups = Path::new(group.trim_start_matches('/')).ancestors();
+        let groups = Path::new(cgroup.pathname.trim_start_matches('/')).ancestors();
         let free = groups.filter_map(|group| controller.free(&root.join(controller.mount).join(group)));
         least = free.chain(least).min();
     }
@@ -78,7 +79,8 @@ fn read(file: &Path) -> String {
     std::fs::read_to_string(file).unwrap_or_default()
 }
 
-/// The bytes in a line such as `MemAvailable: 12 kB` or `active_file 12288`.
+/// The bytes in a line such as `MemAvailable: 12 kB` or `active_file 12288`. Procfs would reject a whole file that lacks a
+/// field of Linux's, as a sandbox's may.
 fn field(text: &str, name: &str) -> Option<u64> {
     text.lines().find_map(|line| {
         let mut words = line.split_ascii_whitespace();

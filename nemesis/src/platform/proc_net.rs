@@ -1,76 +1,60 @@
 //! Reads sockets from Linux's `/proc`. Other systems seem to have none.
 
-#![cfg_attr(not(target_os = "linux"), allow(dead_code, reason = "only agents list connections"))]
-
 use std::collections::BTreeSet;
-use std::net::{IpAddr, SocketAddr};
+use std::net::SocketAddr;
+use std::path::{Path, PathBuf};
 use std::{fs, io};
 
-pub(crate) const ESTABLISHED: u8 = 1;
-/// With `TCP_DEFER_ACCEPT`, an idle connection stays in this state.
-const SYN_RECEIVED: u8 = 3;
-pub(crate) const LISTENING: u8 = 10;
+use procfs_core::net::{TcpNetEntries, TcpNetEntry, TcpState};
+use procfs_core::process::FDTarget;
+use procfs_core::{ExplicitSystemInfo, FromReadSI};
 
-/// A line of `/proc/PID/net/tcp` or `udp`.
-pub(crate) struct Socket {
-    pub(crate) local: SocketAddr,
-    pub(crate) remote: SocketAddr,
-    pub(crate) state: u8,
-    pub(crate) inode: u64,
+/// The parser of socket tables uses only the byte order.
+const SYSTEM: ExplicitSystemInfo = ExplicitSystemInfo {
+    boot_time_secs: 0,
+    ticks_per_second: 0,
+    page_size: 0,
+    is_little_endian: cfg!(target_endian = "little"),
+};
+
+/// The directory of a process in `/proc`.
+pub(crate) fn directory_of(pid: u32) -> PathBuf {
+    format!("/proc/{pid}").into()
 }
 
-impl Socket {
-    fn parse(line: &str) -> Option<Self> {
-        let fields: Vec<_> = line.split_whitespace().collect();
-        Some(Self {
-            local: parse_address(fields.get(1)?)?,
-            remote: parse_address(fields.get(2)?)?,
-            state: u8::from_str_radix(fields.get(3)?, 16).ok()?,
-            inode: fields.get(9)?.parse().ok()?,
-        })
+/// The sockets of one protocol, such as `tcp6`, in the network namespace of the process with this `directory`. The tables of UDP
+/// have the columns of TCP's. An IPv4 address is given as such, also for an IPv6 socket.
+#[must_use]
+pub fn read_table(directory: &Path, name: &str) -> Vec<TcpNetEntry> {
+    let canonical = |address: SocketAddr| SocketAddr::new(address.ip().to_canonical(), address.port());
+    let table = TcpNetEntries::from_file(directory.join("net").join(name), &SYSTEM);
+    let mut sockets = table.map(|table| table.0).unwrap_or_default();
+    for socket in &mut sockets {
+        socket.local_address = canonical(socket.local_address);
+        socket.remote_address = canonical(socket.remote_address);
     }
-
-    /// By address, since a connection has no inode until it is accepted.
-    pub(crate) fn is_connected_to(&self, listener: &Self) -> bool {
-        matches!(self.state, ESTABLISHED | SYN_RECEIVED)
-            && self.local.port() == listener.local.port()
-            && (listener.local.ip().is_unspecified() || self.local.ip() == listener.local.ip())
-    }
+    sockets
 }
 
-/// The sockets of one protocol, such as `tcp6`, in the network namespace of this process.
-pub(crate) fn read_table(pid: u32, name: &str) -> Vec<Socket> {
-    let text = fs::read_to_string(format!("/proc/{pid}/net/{name}")).unwrap_or_default();
-    text.lines().filter_map(Socket::parse).collect()
+/// By address, since a connection has no inode until it is accepted.
+pub(crate) fn is_connected_to(socket: &TcpNetEntry, listener: &TcpNetEntry) -> bool {
+    let (local, bound) = (socket.local_address, listener.local_address);
+    // With `TCP_DEFER_ACCEPT`, an idle connection stays in `SynRecv`.
+    matches!(socket.state, TcpState::Established | TcpState::SynRecv)
+        && local.port() == bound.port()
+        && (bound.ip().is_unspecified() || local.ip() == bound.ip())
 }
 
-/// Adds the inodes of the sockets that this process has open.
-pub(crate) fn add_inodes(pid: u32, inodes: &mut BTreeSet<u64>) -> io::Result<()> {
-    for file in fs::read_dir(format!("/proc/{pid}/fd"))? {
-        match fs::read_link(file?.path()) {
-            Err(e) if e.kind() == io::ErrorKind::NotFound => (),
-            target => inodes.extend(target?.to_str().and_then(parse_inode)),
+/// Adds the inodes of the sockets that the process with this `directory` has open.
+pub fn add_inodes(directory: &Path, inodes: &mut BTreeSet<u64>) -> io::Result<()> {
+    for file in fs::read_dir(directory.join("fd"))? {
+        let target = match fs::read_link(file?.path()) {
+            Err(e) if e.kind() == io::ErrorKind::NotFound => continue,
+            target => target?,
+        };
+        if let Ok(FDTarget::Socket(inode)) = target.to_string_lossy().parse() {
+            inodes.insert(inode);
         }
     }
     Ok(())
-}
-
-fn parse_inode(target: &str) -> Option<u64> {
-    target.strip_prefix("socket:[")?.strip_suffix(']')?.parse().ok()
-}
-
-/// The kernel prints an IP address as 32-bit words in the host's byte order.
-fn parse_address(text: &str) -> Option<SocketAddr> {
-    let (words, port) = text.split_once(':')?;
-
-    let mut bytes = Vec::new();
-    for start in (0..words.len()).step_by(8) {
-        bytes.extend(u32::from_str_radix(words.get(start..start + 8)?, 16).ok()?.to_ne_bytes());
-    }
-
-    let ip = match bytes[..] {
-        [a, b, c, d] => IpAddr::from([a, b, c, d]),
-        _ => IpAddr::from(<[u8; 16]>::try_from(bytes).ok()?),
-    };
-    Some(SocketAddr::new(ip.to_canonical(), u16::from_str_radix(port, 16).ok()?))
 }

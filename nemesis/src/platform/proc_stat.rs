@@ -1,7 +1,7 @@
-//! The parser of Linux's `/proc/PID/stat`.
+//! What Linux's `/proc/PID/stat` says about a process.
 
-/// The kernel's `PF_FORKNOEXEC`.
-const FORKED_WITHOUT_EXEC: u64 = 0x40;
+use procfs_core::FromRead;
+use procfs_core::process::{Stat, StatFlags};
 
 /// The fields that growler uses. Times are in clock ticks.
 #[derive(Debug)]
@@ -34,28 +34,19 @@ impl ProcStat {
     /// None for a malformed line, and for a process that is being reaped, whose group is -1.
     #[must_use]
     pub fn parse(line: &[u8]) -> Option<Self> {
-        // The name may contain any byte, including parentheses.
-        let line = String::from_utf8_lossy(line);
-        let (name, rest) = line.split_once('(')?.1.rsplit_once(')')?;
-
-        // Fields are numbered as in proc_pid_stat(5), where the state is the third.
-        let fields: Vec<&str> = rest.split_ascii_whitespace().collect();
-        let field = |number: usize| fields.get(number - 3)?.parse::<u64>().ok();
-        let threads = field(20)?;
-        let memory_bytes = field(23)?;
-
+        let stat = Stat::from_read(line).ok()?;
         Some(Self {
-            name: name.to_owned(),
-            parent: field(4)?.try_into().ok()?,
-            group: field(5)?.try_into().ok()?,
-            is_zombie: fields[0] == "Z" && threads == 1,
-            is_exiting: memory_bytes == 0 && threads <= 1,
-            is_fork: field(9)? & FORKED_WITHOUT_EXEC != 0,
-            terminal: field(7).unwrap_or(0),
-            own_ticks: field(14)? + field(15)?,
-            reaped_ticks: field(16)? + field(17)?,
-            started_ticks: field(22)?,
-            wait_status: field(52).and_then(|status| status.try_into().ok()).unwrap_or(0),
+            name: stat.comm,
+            parent: stat.ppid.try_into().ok()?,
+            group: stat.pgrp.try_into().ok()?,
+            is_zombie: stat.state == 'Z' && stat.num_threads == 1,
+            is_exiting: stat.vsize == 0 && stat.num_threads <= 1,
+            is_fork: stat.flags & StatFlags::PF_FORKNOEXEC.bits() != 0,
+            terminal: stat.tty_nr.try_into().unwrap_or(0),
+            own_ticks: stat.utime + stat.stime,
+            reaped_ticks: (stat.cutime + stat.cstime).try_into().ok()?,
+            started_ticks: stat.starttime,
+            wait_status: stat.exit_code.unwrap_or(0),
         })
     }
 }

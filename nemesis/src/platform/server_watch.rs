@@ -8,9 +8,10 @@ use std::time::{Duration, Instant};
 
 use nix::sys::signal::Signal;
 use nix::unistd::Pid;
+use procfs_core::net::{TcpNetEntry, TcpState};
 use serde::{Deserialize, Serialize};
 
-use super::proc_net::{LISTENING, Socket, add_inodes, read_table};
+use super::proc_net::{add_inodes, directory_of, is_connected_to, read_table};
 use super::{ExitWatch, Stat, all_processes, descendants_among};
 
 /// The signals that a program gets for its own errors. Any other may be a supervisor's or an operator's.
@@ -181,12 +182,13 @@ fn search(main: u32, port: Option<u16>) -> State {
 /// comes before its children. Without a port, any that has a connection will do, which rules out an idle sshd or exporter.
 #[must_use]
 pub fn find_server(main: u32, port: Option<u16>) -> Option<u32> {
-    let sockets: Vec<Socket> = ["tcp", "tcp6"].into_iter().flat_map(|name| read_table(main, name)).collect();
-    let is_wanted = |listener: &&Socket| match port {
-        Some(port) => listener.local.port() == port,
-        None => sockets.iter().any(|socket| socket.is_connected_to(listener)),
+    let sockets: Vec<_> =
+        ["tcp", "tcp6"].into_iter().flat_map(|name| read_table(&directory_of(main), name)).collect();
+    let is_wanted = |listener: &&TcpNetEntry| match port {
+        Some(port) => listener.local_address.port() == port,
+        None => sockets.iter().any(|socket| is_connected_to(socket, listener)),
     };
-    let listeners = sockets.iter().filter(|socket| socket.state == LISTENING).filter(is_wanted);
+    let listeners = sockets.iter().filter(|socket| socket.state == TcpState::Listen).filter(is_wanted);
     let listeners: BTreeSet<u64> = listeners.map(|listener| listener.inode).collect();
     if listeners.is_empty() {
         return None;
@@ -194,7 +196,7 @@ pub fn find_server(main: u32, port: Option<u16>) -> Option<u32> {
 
     let listens = |pid: &u32| {
         let mut inodes = BTreeSet::new();
-        let _ = add_inodes(*pid, &mut inodes);
+        let _ = add_inodes(&directory_of(*pid), &mut inodes);
         !inodes.is_disjoint(&listeners)
     };
     if listens(&main) {

@@ -13,6 +13,7 @@ use std::time::Duration;
 use nix::time::ClockId;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
+use tempfile::NamedTempFile;
 
 use super::members::Programs;
 use super::private_file::private_file;
@@ -112,9 +113,11 @@ impl Journal {
     }
 
     fn write(&self, entries: &Entries) -> io::Result<()> {
-        let temporary = self.path.with_extension("new");
-        private_file().truncate(true).open(&temporary)?.write_all(&encode(entries))?;
-        fs::rename(temporary, &self.path)
+        // Only the agent's user can read it.
+        let mut file = NamedTempFile::with_suffix_in(".new", &self.directory)?;
+        file.write_all(&encode(entries))?;
+        file.persist(&self.path)?;
+        Ok(())
     }
 }
 

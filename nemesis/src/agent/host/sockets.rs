@@ -3,29 +3,31 @@
 use std::collections::BTreeSet;
 use std::io;
 
+use procfs_core::net::TcpState;
+
 use crate::agent::protocol::{Process, Sockets};
 use crate::agent::traffic::{Connection, OwnSockets, Port};
-use crate::platform::proc_net::{ESTABLISHED, LISTENING, add_inodes, read_table};
+use crate::platform::proc_net::{add_inodes, directory_of, is_connected_to, read_table};
 
 /// The sockets of a node's processes.
 pub(super) fn list(main: Process, processes: &[Process]) -> Result<Sockets, String> {
     let mut inodes = BTreeSet::new();
     let mut is_denied = false;
     for &process in processes {
-        let added = add_inodes(process.pid, &mut inodes);
+        let added = add_inodes(&directory_of(process.pid), &mut inodes);
         is_denied |= added.is_err_and(|e| e.kind() == io::ErrorKind::PermissionDenied);
     }
 
     let mut sockets = Sockets::default();
     for name in ["tcp", "tcp6"] {
-        let table = read_table(main.pid, name);
+        let table = read_table(&directory_of(main.pid), name);
 
         for listener in
-            table.iter().filter(|socket| socket.state == LISTENING && inodes.contains(&socket.inode))
+            table.iter().filter(|socket| socket.state == TcpState::Listen && inodes.contains(&socket.inode))
         {
-            let connections = table.iter().filter(|socket| socket.is_connected_to(listener));
-            sockets.ports.insert(listener.local.port());
-            sockets.clients.extend(connections.map(|socket| socket.remote));
+            let connections = table.iter().filter(|socket| is_connected_to(socket, listener));
+            sockets.ports.insert(listener.local_address.port());
+            sockets.clients.extend(connections.map(|socket| socket.remote_address));
         }
     }
 
@@ -39,17 +41,20 @@ pub(super) fn list(main: Process, processes: &[Process]) -> Result<Sockets, Stri
 pub(super) fn own(main: Process, processes: &[Process]) -> OwnSockets {
     let mut inodes = BTreeSet::new();
     for &process in processes {
-        let _ = add_inodes(process.pid, &mut inodes);
+        let _ = add_inodes(&directory_of(process.pid), &mut inodes);
     }
 
     let mut own = OwnSockets::default();
     for name in ["tcp", "tcp6", "udp", "udp6"] {
         let is_tcp = name.starts_with("tcp");
-        for socket in read_table(main.pid, name).iter().filter(|socket| inodes.contains(&socket.inode)) {
-            let port = socket.local.port();
+        for socket in
+            read_table(&directory_of(main.pid), name).iter().filter(|socket| inodes.contains(&socket.inode))
+        {
+            let port = socket.local_address.port();
             own.ports.insert(if is_tcp { Port::Tcp(port) } else { Port::Udp(port) });
-            if is_tcp && socket.state == ESTABLISHED {
-                own.connections.insert(Connection { local: socket.local, remote: socket.remote });
+            if is_tcp && socket.state == TcpState::Established {
+                own.connections
+                    .insert(Connection { local: socket.local_address, remote: socket.remote_address });
             }
         }
     }

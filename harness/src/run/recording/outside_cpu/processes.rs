@@ -95,7 +95,7 @@ pub(super) mod tests {
         for [id, parent, own, reaped] in processes {
             let stat =
                 format!("{id} (a) 1 (b) S {parent} 1 1 0 -1 0 7 7 7 7 {own} 0 0 {reaped} 20 0 1 0 5 4096");
-            write(&format!("proc/{id}/stat"), &stat);
+            write(&format!("proc/{id}/stat"), &(stat + &" 0".repeat(29)));
         }
         files.iter().for_each(|(name, text)| write(name, text));
         std::os::unix::fs::symlink("10", root.path().join("proc/self")).unwrap();

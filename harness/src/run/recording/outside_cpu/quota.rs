@@ -2,6 +2,8 @@
 
 use std::path::Path;
 
+use procfs_core::{FromRead, ProcessCGroups};
+
 /// A cgroup's CPU quota, as a number of cores, and the CPU time that the cgroup has used so far.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub(super) struct Quota {
@@ -14,13 +16,12 @@ impl Quota {
     pub(super) fn read(root: &Path) -> Option<Self> {
         let mount = root.join("sys/fs/cgroup");
         let mut quotas = Vec::new();
-        for line in read(&root.join("proc/self/cgroup")).lines() {
-            let [_, names, group] = line.splitn(3, ':').collect::<Vec<_>>()[..] else { continue };
+        for cgroup in ProcessCGroups::from_file(root.join("proc/self/cgroup")).into_iter().flatten() {
             // The limits of all ancestors apply. In a container, only the topmost directory may exist.
-            let groups = Path::new(group.trim_start_matches('/')).ancestors();
-            if names.is_empty() {
+            let groups = Path::new(cgroup.pathname.trim_start_matches('/')).ancestors();
+            if cgroup.controllers.is_empty() {
                 quotas.extend(groups.filter_map(|group| Self::of_v2(&mount.join(group))));
-            } else if names.split(',').any(|name| name == "cpu") {
+            } else if cgroup.controllers.iter().any(|name| name == "cpu") {
                 quotas.extend(groups.filter_map(|group| Self::of_v1(&mount, group)));
             }
         }

@@ -11,11 +11,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
-use std::net::IpAddr;
 use std::path::Path;
 use std::time::Duration;
 
 use growler_checker::collections::collect_tree::CollectTree;
+use growler_nemesis::platform::proc_net::{add_inodes, read_table};
+use procfs_core::net::{TcpNetEntry, TcpState};
 
 use super::containers;
 use super::processes::Processes;
@@ -121,8 +122,8 @@ impl Ports {
         }
         let proc = root.join("proc");
         let sockets = sockets(&proc);
-        let listeners: Vec<&Socket> = sockets.iter().filter(|socket| socket.is_listening).collect();
-        let is_open = |port: &u16| listeners.iter().any(|listener| listener.local.1 == *port);
+        let listeners: Vec<_> = sockets.iter().filter(|socket| socket.state == TcpState::Listen).collect();
+        let is_open = |port: &u16| listeners.iter().any(|listener| listener.local_address.port() == *port);
         if self.is_foreign && !self.numbers.iter().all(is_open) {
             return None;
         }
@@ -130,7 +131,8 @@ impl Ports {
         // Repeat until no port is new: add the owners of the known ports, then the ports that those connect to.
         let (ours, mut ports) = (processes.tree([processes.own_id]), self.numbers.clone());
         loop {
-            for listener in listeners.iter().filter(|listener| ports.contains(&listener.local.1)) {
+            for listener in listeners.iter().filter(|listener| ports.contains(&listener.local_address.port()))
+            {
                 let mut owners = held.iter().filter(|(_, held)| held.contains(&listener.inode)).peekable();
                 // Give up if a listener has no visible owner: another user's descriptors cannot be read.
                 owners.peek()?;
@@ -145,9 +147,11 @@ impl Ports {
             let followed = servers.iter().chain(ours.iter().filter(|&&id| id != processes.own_id));
             let inodes: BTreeSet<&u64> = followed.filter_map(|id| held.get(id)).flatten().collect();
             let known = ports.len();
-            for socket in sockets.iter().filter(|s| inodes.contains(&s.inode) && !is_open(&s.local.1)) {
-                let (address, port) = socket.remote;
-                if !address.is_loopback() && address != socket.local.0 {
+            for socket in
+                sockets.iter().filter(|s| inodes.contains(&s.inode) && !is_open(&s.local_address.port()))
+            {
+                let (address, port) = (socket.remote_address.ip(), socket.remote_address.port());
+                if !address.is_loopback() && address != socket.local_address.ip() {
                     return None;
                 }
                 ports.insert(port);
@@ -159,41 +163,17 @@ impl Ports {
     }
 }
 
-/// A TCP socket that listens or is connected.
-struct Socket {
-    local: (IpAddr, u16),
-    remote: (IpAddr, u16),
-    is_listening: bool,
-    inode: u64,
+/// The TCP sockets that listen or are connected.
+fn sockets(proc: &Path) -> Vec<TcpNetEntry> {
+    let all = ["tcp", "tcp6"].into_iter().flat_map(|name| read_table(proc, name));
+    all.filter(|socket| matches!(socket.state, TcpState::Listen | TcpState::Established)).collect()
 }
 
-fn sockets(proc: &Path) -> Vec<Socket> {
-    let socket = |line: &str| {
-        let fields: Vec<&str> = line.split_ascii_whitespace().take(10).collect();
-        let [_, local, remote, state @ ("01" | "0A"), _, _, _, _, _, inode] = fields[..] else { return None };
-        let (local, remote, inode) = (address(local)?, address(remote)?, inode.parse().ok()?);
-        Some(Socket { local, remote, is_listening: state == "0A", inode })
-    };
-    let tables = ["net/tcp", "net/tcp6"].map(|name| fs::read_to_string(proc.join(name)).unwrap_or_default());
-    tables.iter().flat_map(|table| table.lines()).filter_map(socket).collect()
-}
-
-/// Parses an address of `/proc/net/tcp`, such as `0100007F:1F40`: 32-bit words in the machine's byte order, then the port.
-fn address(text: &str) -> Option<(IpAddr, u16)> {
-    let (words, port) = text.split_once(':')?;
-    let word = |at: usize| u32::from_str_radix(words.get(at..at + 8)?, 16).ok().map(u32::to_ne_bytes);
-    let bytes = (0..words.len()).step_by(8).map(word).collect::<Option<Vec<_>>>()?.concat();
-    let v4 = <[u8; 4]>::try_from(&bytes[..]).map(IpAddr::from);
-    let address = v4.or_else(|_| <[u8; 16]>::try_from(&bytes[..]).map(IpAddr::from)).ok()?;
-    Some((address.to_canonical(), u16::from_str_radix(port, 16).ok()?))
-}
-
+/// Empty if the process has ended, or is another user's.
 fn socket_inodes(proc: &Path, id: u32) -> BTreeSet<u64> {
-    let inode = |entry: fs::DirEntry| {
-        let target = fs::read_link(entry.path()).ok()?;
-        target.to_str()?.strip_prefix("socket:[")?.strip_suffix(']')?.parse().ok()
-    };
-    fs::read_dir(proc.join(format!("{id}/fd"))).into_iter().flatten().flatten().filter_map(inode).collect()
+    let mut inodes = BTreeSet::new();
+    let _ = add_inodes(&proc.join(id.to_string()), &mut inodes);
+    inodes
 }
 
 fn is_forwarder(proc: &Path, id: u32) -> bool {
@@ -219,7 +199,7 @@ mod tests {
             let state = if *remote == ANY { "0A" } else { "01" };
             format!("{inode}: 0100007F:{port:04X} {remote} {state} 0:0 0:0 0 0 0 {inode} 1\n")
         };
-        let table: String = sockets.iter().enumerate().map(line).collect();
+        let table = String::from("header\n") + &sockets.iter().enumerate().map(line).collect::<String>();
         let parents = [(2, 1), (10, 2), (11, 10), (20, 1), (21, 20), (30, 1), (40, 1), (50, 1), (99, 1)];
         let files = [("proc/net/tcp", &*table), ("proc/40/comm", "docker-proxy\n")];
         let root = machine(&parents.map(|(id, parent)| [id, parent, 0, 0]), &files);
@@ -275,8 +255,8 @@ mod tests {
         let found = sockets(Path::new("/proc")).into_iter().find(|socket| held.contains(&socket.inode));
         child.kill().and_then(|()| child.wait()).unwrap();
         assert_eq!(
-            found.map(|socket| (socket.local, socket.is_listening)),
-            Some((([127, 0, 0, 1].into(), port), true))
+            found.map(|socket| (socket.local_address, socket.state)),
+            Some((([127, 0, 0, 1], port).into(), TcpState::Listen))
         );
     }
 }
