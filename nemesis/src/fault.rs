@@ -16,7 +16,7 @@ pub mod disk {
 }
 mod domain;
 pub mod kind;
-pub mod membership;
+pub(crate) mod membership;
 pub mod network {
     pub(super) mod connection;
     pub mod cut_links;
@@ -28,8 +28,8 @@ pub mod network {
     pub(super) mod request;
     mod traffic;
 }
-pub mod process {
-    pub mod crash_point;
+pub(crate) mod process {
+    pub(crate) mod crash_point;
     pub(crate) mod kill;
     pub(super) mod pause;
     pub(super) mod restart;

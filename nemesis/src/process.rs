@@ -13,7 +13,7 @@ pub mod kept_log;
 pub mod listeners;
 mod own_exits;
 mod process_tree;
-pub mod slot;
+mod slot;
 mod spawner;
 
 use std::collections::BTreeMap;

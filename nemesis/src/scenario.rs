@@ -18,7 +18,7 @@ pub mod crash_sites;
 pub mod disk_scenarios;
 mod execution;
 mod failover_time;
-pub mod goals;
+mod goals;
 pub mod lag;
 pub mod messages;
 pub mod omission;

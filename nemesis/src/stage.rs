@@ -25,12 +25,12 @@ use parking_lot::Mutex;
 use serde::Serialize;
 
 use self::clocks::ClockHolds;
-pub use self::clocks::ClockReading;
+pub(crate) use self::clocks::ClockReading;
 pub(crate) use self::crashes::ArmedTrap;
 use self::disks::DiskHolds;
 pub(crate) use self::disks::minority;
 use self::links::LinkHolds;
-pub use self::processes::Hold;
+pub(crate) use self::processes::Hold;
 use self::processes::ProcessHolds;
 use crate::cluster::{Cluster, ClusterError, LoadControl, Membership, Mishaps, Network, Processes};
 use crate::roster::Roster;
@@ -170,19 +170,19 @@ impl Stage {
 
     /// The cluster.
     #[must_use]
-    pub fn cluster(&self) -> &dyn Cluster {
+    pub(crate) fn cluster(&self) -> &dyn Cluster {
         &*self.cluster
     }
 
     /// Nanoseconds since the run began.
     #[must_use]
-    pub fn now(&self) -> u64 {
+    pub(crate) fn now(&self) -> u64 {
         (self.clock)()
     }
 
     /// The first of these capabilities that the cluster lacks.
     #[must_use]
-    pub fn lacks(&self, needed: &[Capability]) -> Option<Capability> {
+    pub(crate) fn lacks(&self, needed: &[Capability]) -> Option<Capability> {
         needed.iter().copied().find(|capability| match capability {
             Capability::Processes => self.cluster.processes().is_none(),
             Capability::Network => self.cluster.network().is_none(),
@@ -210,12 +210,12 @@ impl Stage {
 
     /// The targets of a fault, if it has been injected.
     #[must_use]
-    pub fn met(&self, id: FaultId) -> Option<Vec<NodeName>> {
+    pub(crate) fn met(&self, id: FaultId) -> Option<Vec<NodeName>> {
         self.met.lock().get(&id).cloned()
     }
 
     /// The known leaders of all partitions, sorted.
-    pub async fn leaders(&self) -> Vec<NodeName> {
+    pub(crate) async fn leaders(&self) -> Vec<NodeName> {
         let Some(roles) = self.cluster.roles() else { return Vec::new() };
         let leaders = growler_clock::timeout(LEADERS_TIMEOUT, roles.leaders()).await.unwrap_or_default();
         let leaders: BTreeSet<NodeName> = leaders.into_values().flatten().collect();
@@ -225,7 +225,7 @@ impl Stage {
     }
 
     /// The leader that `pick` selects, if any is known.
-    pub async fn leader(&self, pick: u64) -> Option<NodeName> {
+    pub(crate) async fn leader(&self, pick: u64) -> Option<NodeName> {
         let leaders = self.leaders().await;
         let count = u64::try_from(leaders.len()).unwrap_or(1).max(1);
         leaders.into_iter().nth(usize::try_from(pick % count).unwrap_or(0))

@@ -39,7 +39,7 @@ use super::WallClockReport;
 use crate::cluster::{ClockSetting, Clocks, ClusterError};
 
 /// The first word of every page: which file this is, and which version of its format.
-pub const MAGIC: u64 = 0x0001_6b6c_6177_6f72;
+pub(crate) const MAGIC: u64 = 0x0001_6b6c_6177_6f72;
 
 /// The length of a page in bytes.
 const LENGTH: usize = 64;

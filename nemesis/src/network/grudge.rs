@@ -34,14 +34,14 @@ pub fn isolate(node: &str, nodes: &[NodeName]) -> Grudge {
 /// The first half (the smaller, where the number is odd) is cut off from the second. Shuffle the nodes first
 /// for random halves.
 #[must_use]
-pub fn halves(nodes: &[NodeName]) -> Grudge {
+pub(crate) fn halves(nodes: &[NodeName]) -> Grudge {
     let (minority, majority) = nodes.split_at(nodes.len() / 2);
     complete(&[minority, majority])
 }
 
 /// Two halves that reach each other only through one node in the middle, which reaches everyone.
 #[must_use]
-pub fn bridge(nodes: &[NodeName]) -> Grudge {
+pub(crate) fn bridge(nodes: &[NodeName]) -> Grudge {
     let middle = nodes.len() / 2;
     complete(&[&nodes[..middle], &nodes[(middle + 1).min(nodes.len())..]])
 }
@@ -49,7 +49,7 @@ pub fn bridge(nodes: &[NodeName]) -> Grudge {
 /// Every node reaches a different majority: the nodes form a ring, and each reaches only its neighbours. With fewer than four nodes
 /// nothing can be cut without taking a node's majority.
 #[must_use]
-pub fn majorities_ring(nodes: &[NodeName]) -> Grudge {
+pub(crate) fn majorities_ring(nodes: &[NodeName]) -> Grudge {
     let n = nodes.len();
     // Neighbours on either side; with the node itself at least a majority.
     let reach = (n / 2).div_ceil(2);
@@ -66,7 +66,7 @@ pub fn majorities_ring(nodes: &[NodeName]) -> Grudge {
 
 /// Drops traffic from any of `from` to any of `to`, but not in the other direction.
 #[must_use]
-pub fn one_way(from: &[NodeName], to: &[NodeName]) -> Grudge {
+pub(crate) fn one_way(from: &[NodeName], to: &[NodeName]) -> Grudge {
     let mut grudge = Grudge::new();
     for node in to {
         add(&mut grudge, node, from.iter().filter(|n| *n != node));
@@ -87,7 +87,7 @@ pub fn merge<'a>(grudges: impl IntoIterator<Item = &'a Grudge>) -> Grudge {
 }
 
 /// The cut directions, as (from, to).
-pub fn directions(grudge: &Grudge) -> impl Iterator<Item = (&NodeName, &NodeName)> {
+pub(crate) fn directions(grudge: &Grudge) -> impl Iterator<Item = (&NodeName, &NodeName)> {
     grudge.iter().flat_map(|(to, froms)| froms.iter().map(move |from| (from, to)))
 }
 

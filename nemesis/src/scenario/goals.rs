@@ -5,7 +5,7 @@
 
 pub(super) mod aim;
 mod choice;
-pub mod record;
+pub(crate) mod record;
 mod variants;
 
 use std::collections::{BTreeMap, VecDeque};

@@ -88,19 +88,19 @@ impl ClockHolds {
 
 /// The offset of a node's wall clock from the host's.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
-pub struct ClockReading {
+pub(crate) struct ClockReading {
     /// The offset that the node reported.
-    pub reported_offset_ns: i64,
+    pub(crate) reported_offset_ns: i64,
     /// The offset that the active faults should cause.
-    pub expected_offset_ns: i64,
+    pub(crate) expected_offset_ns: i64,
     /// The allowed difference between them, since the query takes time.
-    pub tolerance_ns: u64,
+    pub(crate) tolerance_ns: u64,
 }
 
 impl ClockReading {
     /// Whether the offset is as expected, and distinguishable from zero.
     #[must_use]
-    pub fn shows_the_fault(&self) -> bool {
+    pub(crate) fn shows_the_fault(&self) -> bool {
         self.is_as_expected() && self.reported_offset_ns.unsigned_abs() > self.tolerance_ns
     }
 
@@ -111,7 +111,12 @@ impl ClockReading {
 
 impl Stage {
     /// Skews a clock, until [`Stage::straighten`]. The setting is relative to the host's clock.
-    pub async fn bend(&self, id: FaultId, node: &str, setting: ClockSetting) -> Result<(), ClusterError> {
+    pub(crate) async fn bend(
+        &self,
+        id: FaultId,
+        node: &str,
+        setting: ClockSetting,
+    ) -> Result<(), ClusterError> {
         let clock = self.clocks.get(node).ok_or_else(|| Self::missing("bend", node, "such node"))?;
         let mut clock = clock.lock().await;
         clock.settings.insert(id, setting);
@@ -143,7 +148,7 @@ impl Stage {
     }
 
     /// Releases this fault's hold on the clock.
-    pub async fn straighten(&self, id: FaultId, node: &str) -> Result<(), ClusterError> {
+    pub(crate) async fn straighten(&self, id: FaultId, node: &str) -> Result<(), ClusterError> {
         let Some(clock) = self.clocks.get(node) else { return Ok(()) };
         let mut clock = clock.lock().await;
         match (clock.settings.remove(&id), clock.strobes.remove(&id).is_some()) {
@@ -167,7 +172,7 @@ impl Stage {
     ///
     /// # Errors
     /// When the node does not respond.
-    pub async fn read_clock(&self, node: &str) -> Result<ClockReading, ClusterError> {
+    pub(crate) async fn read_clock(&self, node: &str) -> Result<ClockReading, ClusterError> {
         Ok(self.read_strobes(node).await?.0)
     }
 

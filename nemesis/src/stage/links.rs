@@ -57,7 +57,7 @@ impl Stage {
     }
 
     /// Cuts these directions, until [`Stage::uncut`].
-    pub async fn cut(&self, id: FaultId, grudge: &Grudge) -> Result<(), ClusterError> {
+    pub(crate) async fn cut(&self, id: FaultId, grudge: &Grudge) -> Result<(), ClusterError> {
         let network = self.network()?;
         let mut links = self.links.lock().await;
         links.cuts.insert(id, grudge.clone());
@@ -65,7 +65,7 @@ impl Stage {
     }
 
     /// Releases this fault's cuts.
-    pub async fn uncut(&self, id: FaultId) -> Result<(), ClusterError> {
+    pub(crate) async fn uncut(&self, id: FaultId) -> Result<(), ClusterError> {
         let mut links = self.links.lock().await;
         match links.cuts.remove(&id) {
             Some(_) => links.apply_cuts(self.network()?).await,
@@ -74,7 +74,7 @@ impl Stage {
     }
 
     /// Delays these directions, until [`Stage::speed_up`].
-    pub async fn slow(&self, id: FaultId, on: &Grudge, delay_ms: u64) -> Result<(), ClusterError> {
+    pub(crate) async fn slow(&self, id: FaultId, on: &Grudge, delay_ms: u64) -> Result<(), ClusterError> {
         let network = self.network()?;
         let mut links = self.links.lock().await;
         links.delays.insert(id, (on.clone(), delay_ms));
@@ -82,7 +82,7 @@ impl Stage {
     }
 
     /// Releases this fault's delays.
-    pub async fn speed_up(&self, id: FaultId) -> Result<(), ClusterError> {
+    pub(crate) async fn speed_up(&self, id: FaultId) -> Result<(), ClusterError> {
         let mut links = self.links.lock().await;
         match links.delays.remove(&id) {
             Some(_) => links.apply_delays(self.network()?).await,
@@ -91,7 +91,7 @@ impl Stage {
     }
 
     /// Breaks connections in these directions, until [`Stage::unspoil`].
-    pub async fn spoil(&self, id: FaultId, on: &Grudge, flaw: Flaw) -> Result<(), ClusterError> {
+    pub(crate) async fn spoil(&self, id: FaultId, on: &Grudge, flaw: Flaw) -> Result<(), ClusterError> {
         let network = self.network()?;
         let mut links = self.links.lock().await;
         links.flaws.insert(id, (on.clone(), flaw));
@@ -99,7 +99,7 @@ impl Stage {
     }
 
     /// Releases this fault's connection flaws.
-    pub async fn unspoil(&self, id: FaultId) -> Result<(), ClusterError> {
+    pub(crate) async fn unspoil(&self, id: FaultId) -> Result<(), ClusterError> {
         let mut links = self.links.lock().await;
         match links.flaws.remove(&id) {
             Some(_) => links.apply_flaws(self.network()?).await,
@@ -144,7 +144,7 @@ impl Stage {
     /// The network's counters for these directions, and for connects in either direction of a cut pair:
     /// summed over the directions, per counter.
     #[must_use]
-    pub fn counters(&self, on: &Grudge) -> BTreeMap<String, u64> {
+    pub(crate) fn counters(&self, on: &Grudge) -> BTreeMap<String, u64> {
         let all = self.cluster.network().map(Network::counters).unwrap_or_default();
         let mut sums = BTreeMap::new();
         let mut add = |direction: String, wanted: &dyn Fn(&str) -> bool| {

@@ -12,7 +12,7 @@ use crate::cluster::{ClusterError, DiskEvent, ProcessState, Processes, Shutdown}
 
 /// How a fault holds a process.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Hold {
+pub(crate) enum Hold {
     /// Dead.
     Down,
     /// Stopped.
@@ -64,7 +64,7 @@ impl ProcessHolds {
 
 impl Stage {
     /// Holds a process down or paused, until [`Stage::release`].
-    pub async fn hold(&self, id: FaultId, node: &str, hold: Hold) -> Result<(), ClusterError> {
+    pub(crate) async fn hold(&self, id: FaultId, node: &str, hold: Hold) -> Result<(), ClusterError> {
         self.change(node, |life| _ = life.holders(hold).insert(id)).await
     }
 
@@ -96,12 +96,12 @@ impl Stage {
     /// # Errors
     /// When the process could not be resumed. A node that does not start again is not an error of growler's:
     /// it is noted for [`Stage::take_crashed`].
-    pub async fn release(&self, id: FaultId, node: &str, hold: Hold) -> Result<(), ClusterError> {
+    pub(crate) async fn release(&self, id: FaultId, node: &str, hold: Hold) -> Result<(), ClusterError> {
         self.change(node, |life| _ = life.holders(hold).remove(&id)).await
     }
 
     /// Releases this hold on all these nodes concurrently, and returns the errors.
-    pub async fn release_each<'n>(
+    pub(crate) async fn release_each<'n>(
         &self,
         id: FaultId,
         nodes: impl IntoIterator<Item = &'n NodeName>,

@@ -13,7 +13,7 @@ impl Stage {
     ///
     /// # Errors
     /// When the cluster has no control of them.
-    pub async fn interfere(&self, id: FaultId, how: Mishaps) -> Result<(), ClusterError> {
+    pub(crate) async fn interfere(&self, id: FaultId, how: Mishaps) -> Result<(), ClusterError> {
         let requests = self.requests()?;
         let mut held = self.requests.lock().await;
         held.insert(id, how);
@@ -24,7 +24,7 @@ impl Stage {
     ///
     /// # Errors
     /// When a delayed request has not arrived yet.
-    pub async fn let_pass(&self, id: FaultId) -> Result<(), ClusterError> {
+    pub(crate) async fn let_pass(&self, id: FaultId) -> Result<(), ClusterError> {
         let mut held = self.requests.lock().await;
         match held.remove(&id) {
             Some(_) => self.requests()?.set_mishaps(held.values().cloned().collect()).await,
@@ -43,7 +43,7 @@ impl Stage {
 
     /// How many requests this mishap has affected so far.
     #[must_use]
-    pub fn mishaps(&self, mishap: Mishap) -> u64 {
+    pub(crate) fn mishaps(&self, mishap: Mishap) -> u64 {
         self.cluster.requests().map_or(0, |requests| requests.met(mishap))
     }
 }
