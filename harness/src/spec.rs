@@ -36,6 +36,20 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use growler_nemesis::fault::properties::Property;
+use growler_nemesis::planner::PlanRequest;
+use growler_nemesis::planner::recipes::Recipe;
+use growler_nemesis::scenario::settings::ScenarioSettings;
+use growler_nemesis::scenario::step::Scenario;
+use growler_plan::{FaultFacts, Plan};
+use growler_results::baseline::Gate;
+use growler_workloads::case_plan::{CasePlan, Extent};
+use growler_workloads::workload::Description;
+
+use crate::clock::nanoseconds;
+use crate::linked::Linked;
+use crate::linked::model::CustomModel;
+
 pub(crate) use arguments::{Arguments, TABLES, stored, stored_text, unknown_option};
 pub(crate) use aws::AwsOptions;
 pub(crate) use baseline::{API, BaselineOptions, sweep_of};
@@ -46,16 +60,7 @@ pub(crate) use cluster::{
     Maintenance, Member, Node, Variables, container_name, judges_errors, needs, with_host,
 };
 pub(crate) use custom::{CUSTOM, PROPOSE};
-use growler_nemesis::fault::properties::Property;
-use growler_nemesis::planner::PlanRequest;
-use growler_nemesis::planner::recipes::Recipe;
-use growler_nemesis::scenario::settings::ScenarioSettings;
-use growler_nemesis::scenario::step::Scenario;
-use growler_plan::{FaultFacts, Plan};
-use growler_results::baseline::Gate;
 pub(crate) use growler_results::secrets::redacted;
-use growler_workloads::case_plan::{CasePlan, Extent};
-use growler_workloads::workload::Description;
 pub(crate) use names::{What, workloads};
 pub(crate) use objectives::check_operations;
 pub(crate) use options::{PLAN_RANDOM, PLAN_SCENARIOS, TIME_DEFAULT, TestOptions};
@@ -71,10 +76,6 @@ pub(crate) use values::{
     KeyPopularity, Trimmed, duration, key_value, listed_name, number, objective, rate, with_number_advice,
 };
 pub(crate) use waits::{CATCH_UP_DEFAULT, Deadlines, TABLE_WAIT_DEFAULT, TTL_WAIT_DEFAULT};
-
-use crate::clock::nanoseconds;
-use crate::linked::Linked;
-use crate::linked::model::CustomModel;
 
 /// The fraction of the main phase in which a random plan has some fault active.
 const COVER: f64 = 0.4;

@@ -47,8 +47,7 @@ use crate::files::contents::{Abridged, Contents, FaultSource, ReportError, open_
 use crate::files::recording::{Reading, Recording};
 use crate::files::run::{RunError, RunFolder, replace_file};
 use crate::files::test_file::Timings;
-use crate::summary::data::Summary;
-use crate::summary::{self};
+use crate::summary::{self, data::Summary};
 use crate::text::escape;
 use crate::text::visible::visible;
 use crate::text::words::{seconds, sentence_case};

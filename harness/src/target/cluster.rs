@@ -40,10 +40,8 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
-use agents::Agents;
 use anyhow::Context;
 use async_trait::async_trait;
-use command_runner::CommandRunner;
 use futures_util::future::join_all;
 use growler_checker::collections::collect_tree::CollectTree;
 use growler_nemesis::cluster::lease::NodeLeases;
@@ -53,13 +51,23 @@ use growler_nemesis::cluster::{
     Processes, Roles, Splits,
 };
 use growler_nemesis::network::proxy::ProxyNetwork;
-use growler_nemesis::process::LocalProcesses;
-use growler_nemesis::process::kept_log::kept_log;
+use growler_nemesis::process::{LocalProcesses, kept_log::kept_log};
 use growler_plan::{CLIENTS, NodeName};
 use growler_results::files::node_log::last_log_lines;
 use growler_results::text::redaction::known::masked_output;
 use growler_results::verdict::node_events::Action;
 use growler_workloads::dynamodb::Endpoint;
+
+use super::DiskFaults;
+use super::leader_probe::LeaderProbe;
+use super::ports::Ports;
+use super::route::Leader;
+use super::scratch::{Scratch, remove_abandoned_links};
+use super::stack::Stack;
+use crate::mechanism::Mechanism;
+use crate::spec::{ClusterFile, Condition, Lifecycle, Variables};
+use agents::Agents;
+use command_runner::CommandRunner;
 use heal::Heal;
 pub(crate) use health::{HealthProbes, Page};
 use journal::Journal;
@@ -73,15 +81,6 @@ use sandbox::Sandbox;
 pub(crate) use sandbox::enter_namespaces;
 use transport::Shell;
 pub(crate) use trial::Trial;
-
-use super::DiskFaults;
-use super::leader_probe::LeaderProbe;
-use super::ports::Ports;
-use super::route::Leader;
-use super::scratch::{Scratch, remove_abandoned_links};
-use super::stack::Stack;
-use crate::mechanism::Mechanism;
-use crate::spec::{ClusterFile, Condition, Lifecycle, Variables};
 
 /// How long a node may take to say whether it leads.
 const LEADS_WITHIN: Duration = Duration::from_millis(800);

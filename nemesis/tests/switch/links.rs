@@ -7,7 +7,8 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use growler_nemesis::cluster::{Impairments, Network};
-use growler_nemesis::fault;
+use growler_nemesis::fault::kind::Fault;
+use growler_nemesis::fault::registry::build;
 use growler_nemesis::network::switch::{SwitchNetwork, probe};
 use growler_nemesis::roster::Roster;
 use growler_nemesis::stage::Stage;
@@ -168,14 +169,14 @@ pub(crate) async fn each_impairment_shows_in_datagrams_and_counters() {
     assert_eq!(receive(&n2), 99);
 }
 
-fn build(id: usize, kind: &str, detail: Value) -> Result<Box<dyn fault::Fault>, String> {
+fn build(id: usize, kind: &str, detail: Value) -> Result<Box<dyn Fault>, String> {
     let planned = FaultEntry {
         fault: kind.to_owned(),
         targets: vec!["n2".to_owned()],
         detail,
         ..FaultEntry::default()
     };
-    fault::build(id, &planned).map(|(_, fault)| fault)
+    build(id, &planned).map(|(_, fault)| fault)
 }
 
 pub(crate) async fn overlapping_packet_faults_have_evidence_and_heal() {

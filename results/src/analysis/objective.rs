@@ -27,7 +27,6 @@ use crate::analysis::performance::{
 };
 use crate::files::test_file::TestFile;
 use crate::history::long::Operations;
-use crate::plan::PlanFile;
 use crate::text::words::{count, counted, duration};
 pub use crate::verdict::figures::{CHECK, Evaluation, Status, WindowCounts};
 use crate::verdict::figures::{

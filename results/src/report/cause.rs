@@ -11,10 +11,7 @@ mod markers;
 mod table;
 
 use growler_plan::{FaultEntry, FaultOutcome};
-use links::Link;
-pub(super) use links::node_logs;
 use serde::Serialize;
-use table::Table;
 
 use crate::analysis::finding_context::{Leadership, Situation};
 use crate::files::contents::Contents;
@@ -22,6 +19,9 @@ use crate::narrative::fault_sentence;
 use crate::text::visible::visible;
 use crate::text::words::{clipped, displayed, duration, seconds};
 use crate::verdict::Crash;
+use links::Link;
+pub(super) use links::node_logs;
+use table::Table;
 
 pub(super) const STYLE: &str = include_str!("page/cause.css");
 

@@ -13,17 +13,17 @@ mod upright;
 
 use std::collections::BTreeMap;
 
-use contradiction::Contradiction;
 use growler_checker::collections::index_sort::IndexSort;
 use growler_checker::finding::Facts;
 use growler_checker::finding::details::Details;
 use growler_checker::verdict::Anomaly;
 use serde::Serialize;
-use upright::Upright;
 
 use super::axis::{TimeTick, rounded};
 use crate::analysis::finding_context::title;
 use crate::narrative::{Step, Story};
+use contradiction::Contradiction;
+use upright::Upright;
 
 const GUTTER: f64 = 92.0;
 const LANE: f64 = 46.0;

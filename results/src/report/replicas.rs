@@ -7,17 +7,17 @@ mod cells;
 mod missing;
 mod picture;
 
-use cells::{Cells, ReplicaValue};
 use growler_checker::anomaly::DIVERGED;
 use growler_checker::history::Operation;
 use growler_checker::verdict::Anomaly;
 use growler_plan::FaultEntry;
-use missing::Missing;
-use picture::KeyPicture;
 use serde::Serialize;
 
 use super::diagram::Subject;
 use crate::text::words::{clipped, join_and, seconds};
+use cells::{Cells, ReplicaValue};
+use missing::Missing;
+use picture::KeyPicture;
 
 /// The template's data for one key: the table of its replicas' final contents, the writes that some lack, and a picture
 /// of its history.

@@ -31,9 +31,10 @@ use rand::{RngExt, SeedableRng};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
+use super::Load;
 use super::process_ids::Processes;
 use super::witnesses::Witnesses;
-use super::{Load, followers, noise, readers, surge};
+use super::{followers, noise, readers, surge};
 use crate::spec::TestSpec;
 
 /// The most clients of a burst.
