@@ -36,11 +36,12 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use growler_nemesis::fault::facts::FaultFacts;
 use growler_nemesis::fault::properties::Property;
+use growler_nemesis::planner::PlanRequest;
+use growler_nemesis::planner::recipes::Recipe;
 use growler_nemesis::scenario::settings::ScenarioSettings;
 use growler_nemesis::scenario::step::Scenario;
-use growler_nemesis::{Plan, PlanRequest, Recipe};
+use growler_plan::{FaultFacts, Plan};
 use growler_results::baseline::Gate;
 use growler_workloads::case_plan::{CasePlan, Extent};
 use growler_workloads::workload::Description;

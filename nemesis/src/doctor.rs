@@ -4,21 +4,23 @@
 //! fraction of a second and leave nothing behind.
 
 use std::collections::BTreeMap;
+use std::fs::Permissions;
 use std::io;
+use std::os::unix::fs::PermissionsExt;
 use std::sync::Arc;
 use std::time::Duration;
 
+use growler_plan::{CLIENTS, Grudge};
 use nix::sys::resource::{Resource, getrlimit};
-use nix::unistd::mkdtemp;
 use serde::Serialize;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::time::{sleep, timeout};
 
 use crate::clock::page;
-use crate::cluster::{CLIENTS, Grudge, Network, ProcessState, Processes};
+use crate::cluster::{Network, ProcessState, Processes};
 use crate::fault::registry::kinds;
-use crate::network::{Link, ProxyNetwork};
+use crate::network::proxy::{Link, ProxyNetwork};
 use crate::process::{self, LocalProcesses, NodeCommand};
 
 /// How long a trial may take.
@@ -188,14 +190,16 @@ fn expect(processes: &LocalProcesses, state: ProcessState, seen: &str) -> Result
 
 fn clock_page() -> Result<String, String> {
     // A new private directory, so that no link that another user planted is followed.
-    let folder = mkdtemp(&std::env::temp_dir().join("growler-doctor-XXXXXX")).map_err(|e| e.to_string())?;
-    let path = folder.join("clock");
+    let folder = tempfile::Builder::new()
+        .prefix("growler-doctor-")
+        .permissions(Permissions::from_mode(0o700))
+        .tempdir()
+        .map_err(|e| e.to_string())?;
+    let path = folder.path().join("clock");
     let no_node = Arc::new(|_| Box::pin(async { Err("no node".to_owned()) }) as _);
-    let created = page::ClockPages::create(BTreeMap::from([(NODE.to_owned(), path.clone())]), no_node);
-    let words = std::fs::read(&path);
-    let _ = std::fs::remove_dir_all(&folder);
-    created.map_err(|e| e.to_string())?;
-    match words {
+    page::ClockPages::create(BTreeMap::from([(NODE.to_owned(), path.clone())]), no_node)
+        .map_err(|e| e.to_string())?;
+    match std::fs::read(&path) {
         Ok(bytes) if bytes.starts_with(&page::MAGIC.to_le_bytes()) => Ok(format!(
             "a page was written to {}; the bundled store reads such pages",
             std::env::temp_dir().display()
@@ -212,7 +216,7 @@ mod tests {
     #[tokio::test]
     async fn every_default_fault_has_a_finding_and_works_where_tests_run() {
         let findings = probe().await;
-        for fault in crate::DEFAULT_FAULTS {
+        for fault in crate::fault::registry::DEFAULT_FAULTS {
             assert!(findings.iter().any(|f| f.fault == fault), "{fault}");
         }
         for finding in &findings {

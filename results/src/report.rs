@@ -196,7 +196,7 @@ fn render(
 ) -> Result<String, ReportError> {
     let axis = axis::Axis::new(contents.end_ns());
 
-    let no_plan = crate::plan::PlanFile::default();
+    let no_plan = growler_plan::Plan::default();
     let no_timings = Timings::default();
     let timings = contents.test.as_ref().map_or(&no_timings, |test| &test.timings);
     let disturbed = disturbances(contents.plan.as_ref().unwrap_or(&no_plan), timings, axis.run_ns);

@@ -2,9 +2,9 @@
 #![allow(clippy::unwrap_used, reason = "a test may panic")]
 
 use growler_checker::history::{Event, EventType, Number, Process, pair};
+use growler_plan::Plan;
 use growler_results::judge::{Checked, judge_findings};
 use growler_results::objective::{Assessment, Objective, Status};
-use growler_results::plan::PlanFile;
 use growler_results::verdict::{Expectations, OpCounts};
 use growler_results::{RecordedRun, Results, TestFile, Verdict};
 use serde_json::{Value, json};
@@ -81,7 +81,7 @@ impl Simulation {
         self.events.sort_by_key(|event| event.time);
         let events: Vec<_> = (0..).zip(self.events).map(|(index, event)| Event { index, ..event }).collect();
         let test: TestFile = serde_json::from_value(self.test).unwrap();
-        let plan: PlanFile = serde_json::from_value(json!({"faults": self.faults})).unwrap();
+        let plan: Plan = serde_json::from_value(json!({"faults": self.faults})).unwrap();
         let objectives: Vec<Objective> = objectives.iter().map(|text| text.parse().unwrap()).collect();
         let end = test.end.clone().unwrap_or_default().into();
         let assessment =

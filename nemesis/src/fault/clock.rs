@@ -5,17 +5,17 @@ use std::ops::RangeInclusive;
 
 use async_trait::async_trait;
 use futures_util::future::join_all;
+use growler_plan::{FaultEntry, NodeName};
+use rand::RngExt;
 use rand::rngs::ChaCha8Rng;
 use rand::seq::IndexedRandom;
-use rand::{RngExt, SeedableRng};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use super::kind::{Effects, Evidence, Fault, FaultKind, Injected, OnData, OnLinks, OnProcesses, parse};
 use crate::clock::{MAX_DRIFT_PPM, Strobe};
-use crate::cluster::{ClockSetting, ClusterError, NodeName};
+use crate::cluster::{ClockSetting, ClusterError};
 use crate::draw::{Draw, Drawn};
-use crate::plan::PlannedFault;
 use crate::stage::{Capability, ClockReading, FaultId, Stage};
 
 pub(crate) const KIND: FaultKind = FaultKind {
@@ -78,7 +78,7 @@ pub(crate) struct Clock {
 }
 
 impl Clock {
-    pub(crate) fn new(id: FaultId, planned: &PlannedFault) -> Result<Self, String> {
+    pub(crate) fn new(id: FaultId, planned: &FaultEntry) -> Result<Self, String> {
         let Fields { clocks, strobes } = parse(planned)?;
         if clocks.is_none() && strobes.is_empty() {
             return Err("invalid detail for the clock fault: missing field `clocks` or `strobes`".to_owned());
@@ -235,14 +235,11 @@ pub(super) fn sign(rng: &mut ChaCha8Rng) -> i64 {
     *[-1, 1].choose(rng).unwrap_or(&1)
 }
 
-/// Sometimes adds strobes to a detail. They come from a random stream of their own, so they do not change the rest of a seed's plan.
-fn with_strobes(mut detail: Value, targets: &[NodeName], plan: &ChaCha8Rng) -> Value {
-    let mut rng = ChaCha8Rng::from_seed(plan.get_seed());
-    rng.set_stream(plan.get_word_pos() as u64 + 1);
+/// Sometimes adds strobes to a detail.
+fn with_strobes(mut detail: Value, targets: &[NodeName], rng: &mut ChaCha8Rng) -> Value {
     if rng.random_bool(STROBING) {
         let strobe = |node| {
-            let sign = if rng.random_bool(0.5) { 1 } else { -1 };
-            let offset_ns = sign * rng.random_range(STROBE_OFFSET_MS) * 1_000_000;
+            let offset_ns = sign(rng) * rng.random_range(STROBE_OFFSET_MS) * 1_000_000;
             (node, Strobe { offset_ns, period_ms: rng.random_range(STROBE_PERIOD_MS) })
         };
         detail["strobes"] = json!(targets.iter().map(strobe).collect::<BTreeMap<_, _>>());

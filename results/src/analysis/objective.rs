@@ -19,6 +19,7 @@ use growler_checker::finding::Note;
 use growler_checker::finding::facts::run::RunFacts;
 use growler_checker::history::Operation;
 use growler_checker::verdict::Report;
+use growler_plan::Plan;
 
 use self::goodput::{add_goodput, undecided_goodput};
 use self::observations::{Beyond, Observations};
@@ -27,7 +28,6 @@ use crate::analysis::performance::{
 };
 use crate::files::test_file::TestFile;
 use crate::history::long::Operations;
-use crate::plan::PlanFile;
 use crate::text::words::{count, counted, duration};
 use crate::verdict::errors::ErrorCounts;
 pub use crate::verdict::figures::{CHECK, Evaluation, Status, WindowCounts};
@@ -61,7 +61,7 @@ impl Assessment {
         objectives: &[Objective],
         operations: &[Operation<'_>],
         run: Option<(&TestFile, &RunEnd)>,
-        plan: Option<&PlanFile>,
+        plan: Option<&Plan>,
     ) -> Self {
         Self::of(objectives, Operations::Short(operations), run, plan)
     }
@@ -70,7 +70,7 @@ impl Assessment {
         objectives: &[Objective],
         operations: Operations<'_>,
         run: Option<(&TestFile, &RunEnd)>,
-        plan: Option<&PlanFile>,
+        plan: Option<&Plan>,
     ) -> Self {
         let test = run.map(|(test, _)| test);
         let performance = measure_all(operations, test, plan);
@@ -218,7 +218,7 @@ impl Operations<'_> {
         self,
         objectives: &[Objective],
         run: Option<(&TestFile, &RunEnd)>,
-        plan: Option<&PlanFile>,
+        plan: Option<&Plan>,
     ) -> Assessment {
         Assessment::of(objectives, self, run, plan)
     }

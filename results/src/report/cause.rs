@@ -10,12 +10,12 @@ mod links;
 mod markers;
 mod table;
 
+use growler_plan::{FaultEntry, FaultOutcome};
 use serde::Serialize;
 
 use crate::analysis::finding_context::{Leadership, Situation};
 use crate::files::contents::Contents;
 use crate::narrative::fault_sentence;
-use crate::plan::{FaultEntry, FaultOutcome};
 use crate::text::visible::visible;
 use crate::text::words::{clipped, displayed, duration, seconds};
 use crate::verdict::Crash;

@@ -10,10 +10,10 @@ mod picture;
 use growler_checker::anomaly::DIVERGED;
 use growler_checker::history::Operation;
 use growler_checker::verdict::Anomaly;
+use growler_plan::FaultEntry;
 use serde::Serialize;
 
 use super::diagram::Subject;
-use crate::plan::FaultEntry;
 use crate::text::words::{clipped, join_and, seconds};
 use cells::{Cells, ReplicaValue};
 use missing::Missing;

@@ -13,8 +13,8 @@ use growler_checker::history::{Event, EventType, History, HistoryBuilder, Proces
 use growler_checker::promise::checks_for;
 use growler_checker::verdict::interim::Interim;
 use growler_checker::verdict::{Budget, Check};
+use growler_plan::Plan;
 use growler_results::judge::Checked;
-use growler_results::plan::PlanFile;
 use growler_results::verdict::OpCounts;
 use growler_results::{Results, RunFolder};
 use serde_json::{Value, json};
@@ -151,7 +151,7 @@ pub(super) fn run(out: &Path, evil: bool) -> RunFolder {
         "fault": names.of("partition"), "targets": [names.of("n3")], "outcome": "installed",
         "planned": [1_500_000, 3_500_000], "actual": [1_500_000, 3_500_000],
     }]});
-    let plan: PlanFile = serde_json::from_value(plan).unwrap();
+    let plan: Plan = serde_json::from_value(plan).unwrap();
     run.write_json(&run.plan_json(), &plan).unwrap();
     run
 }

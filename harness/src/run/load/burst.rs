@@ -19,9 +19,10 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use growler_checker::history::Event;
-use growler_nemesis::cluster::NodeName;
-use growler_nemesis::run::{Observer, Outage};
+use growler_nemesis::fault::outage::Outage;
+use growler_nemesis::run::Observer;
 use growler_nemesis::stage::FaultId;
+use growler_plan::NodeName;
 use growler_workloads::dynamodb::exchange;
 use growler_workloads::workload::Executor;
 use parking_lot::Mutex;

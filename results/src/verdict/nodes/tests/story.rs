@@ -12,6 +12,7 @@ use crate::verdict::node_events::Controller::{Agent, Local, Stack};
 use crate::verdict::node_events::*;
 use crate::verdict::nodes::*;
 use crate::verdict::{OpCounts, Reason, Results};
+use growler_plan::ExitKind;
 
 const NODES: [&str; 3] = ["n1", "n2", "n3"];
 
