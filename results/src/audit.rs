@@ -10,9 +10,12 @@ use serde::{Deserialize, Serialize};
 use crate::baseline::{Changes, Record};
 use crate::verdict::Verdict;
 
+mod baseline;
 mod report;
 mod summary;
 mod wording;
+
+pub use baseline::read_as_baseline;
 
 /// `audit.json`, and what `growler audit --json` prints.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -55,8 +58,8 @@ pub struct Audit {
     /// What the faults of each workload's run caused, such as failovers and restarts, as a sentence.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub provoked: BTreeMap<String, String>,
-    /// The guarantees that `--expect-file` does not list, each as its workload's name. They are reported, but do not fail the
-    /// audit.
+    /// The guarantees that were reported without counting for the verdict, each as its workload's name. Only a stored audit may
+    /// have any.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unlisted: Vec<String>,
     /// For each feature of the API, the number of checked requests of the workload `api` that used it.
@@ -72,8 +75,7 @@ pub struct Audit {
     /// Sentences that state each run's part of the audit's time and caps, and the deadlines of its waits.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub limits: Vec<String>,
-    /// The results of each workload, so that this file can serve as a baseline or `--expect-file`. Absent in files of earlier
-    /// releases.
+    /// The results of each workload, so that this file can serve as a baseline. If absent, `promises` and `causes` stand in.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub baseline: Option<BTreeMap<String, Record>>,
 }
@@ -119,17 +121,6 @@ pub struct AuditFile {
     pub promises: Vec<Asked>,
 }
 
-impl AuditFile {
-    /// Whether the guarantee of `workload` is broken and its row lists all of `anomalies`. False if `anomalies` is
-    /// empty.
-    #[must_use]
-    pub fn knows(&self, workload: &str, anomalies: &BTreeMap<String, u64>) -> bool {
-        let row = self.promises.iter().find(|row| row.workload == workload && row.answer == Answer::Broken);
-        !anomalies.is_empty()
-            && row.is_some_and(|row| anomalies.keys().all(|name| row.anomalies.contains_key(name)))
-    }
-}
-
 /// A guarantee and its result.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
@@ -145,8 +136,7 @@ pub struct Asked {
     /// The number of anomalies that violate the guarantee, by name, from any workload. Absent if there are none.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub anomalies: BTreeMap<String, u64>,
-    /// True if the baseline or `--expect-file` covers every anomaly that violates the guarantee or leaves it undecided, and
-    /// otherwise absent.
+    /// True if the baseline covers every anomaly that violates the guarantee or leaves it undecided, and otherwise absent.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub known: bool,
     /// Why the result is not `kept`.
@@ -193,7 +183,7 @@ pub struct CauseGroup {
     pub breaks: Vec<String>,
     /// The guarantees that this cause leaves undecided, each as its workload's name.
     pub undecided: Vec<String>,
-    /// Whether the baseline or `--expect-file` covers all of its anomalies.
+    /// Whether the baseline covers all of its anomalies.
     pub known: bool,
     /// Its anomalies by name and workload, the clearest first.
     pub findings: Vec<FindingCount>,
@@ -206,7 +196,7 @@ pub struct CauseGroup {
 pub struct FindingCount {
     /// The anomaly's name.
     pub anomaly: String,
-    /// How the anomalies compare with the baseline or `--expect-file`. Absent without either.
+    /// How the anomalies compare with the baseline. Absent without one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub status: Option<BaselineStatus>,
     /// The workload that found them.
@@ -222,9 +212,3 @@ pub struct FindingCount {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub features: Vec<String>,
 }
-
-/// A guarantee and its result. A plain name for [`Asked`].
-pub type Guarantee = Asked;
-
-/// The result for a guarantee. A plain name for [`Answer`].
-pub type GuaranteeResult = Answer;

@@ -40,14 +40,13 @@ pub(crate) use plan::{ApiCases, Overlap, Plan};
 pub(crate) use run_options::RunOptions;
 pub(crate) use selection::Selection;
 
-/// Evaluates the finished suite in `directory`, and revises its verdict. Findings that the `earlier` audit covers do not fail it.
-/// If the runs were `given` a baseline, they have decided that themselves.
+/// Evaluates the finished suite in `directory`, and revises its verdict. If the runs were `given` a baseline, they have decided
+/// themselves which findings it covers.
 pub(crate) fn evaluate(
     suite: &mut SuiteFile,
     target: String,
     directory: &Path,
     selection: &Selection,
-    earlier: Option<&Audit>,
     given: Option<&BaselineFile>,
 ) -> Audit {
     let read = |guarantee: &'static Guarantee| {
@@ -55,11 +54,7 @@ pub(crate) fn evaluate(
         Outcome::read(guarantee, row.and_then(|row| row.runs.first()).cloned().unwrap_or_default(), directory)
     };
     let outcomes: Vec<_> = selection.guarantees().into_iter().map(read).collect();
-    let mut findings = outcome::findings(&outcomes);
-    let unlisted = earlier.map(|earlier| expectation::unlisted(selection, earlier)).unwrap_or_default();
-    if let Some(earlier) = earlier.filter(|_| given.is_none()) {
-        expectation::mark_known(&mut findings, earlier, &unlisted);
-    }
+    let findings = outcome::findings(&outcomes);
     let mut rows = Vec::new();
     for outcome in &outcomes {
         let mut row = summary::row(outcome, &findings);
@@ -71,17 +66,11 @@ pub(crate) fn evaluate(
             row.reasons = vec![missing];
             verdict = verdict.combine(Verdict::Vacuous);
         }
-        if unlisted.contains(&outcome.guarantee.workload) {
-            let mut own = outcome.run.also.iter().copied().chain([verdict]);
-            verdict = own
-                .find(|own| matches!(own, Verdict::Internal | Verdict::Interrupted))
-                .unwrap_or(Verdict::Pass);
-        }
         let is_undecided =
             matches!(verdict, Verdict::Unknown | Verdict::Vacuous | Verdict::Environment | Verdict::Usage);
-        // CI gates from before the optional guarantees existed must keep passing.
+        // Nobody asked for an optional guarantee, so leaving it undecided is no failure.
         if verdict == Verdict::Pass || (is_undecided && selection.is_optional(&row.workload)) {
-            verdict = expectation::enforce(&mut row, selection, earlier, outcome.changes());
+            verdict = expectation::enforce(&mut row, selection, outcome.changes());
         }
         record(suite, &row, verdict, given.is_some());
         rows.push(row);
@@ -108,13 +97,10 @@ pub(crate) fn evaluate(
     audit.cases = outcomes.iter().flat_map(Outcome::cases).collect_tree();
     audit.missing_features = outcomes.iter().flat_map(Outcome::missing_features).collect();
     audit.features = outcomes.iter().flat_map(Outcome::features).collect_tree();
-    let gated = outcomes
-        .iter()
-        .filter(|one| one.limitation().is_none() && !unlisted.contains(&one.guarantee.workload));
+    let gated = outcomes.iter().filter(|one| one.limitation().is_none());
     audit.changes = gated.filter_map(Outcome::changes).cloned().collect();
     audit.rerun = outcomes.iter().find_map(|outcome| outcome.results.as_ref()?.rerun.clone());
     audit.baseline = Some(baseline::records(&outcomes, given));
-    audit.unlisted = unlisted.into_iter().map(str::to_owned).collect();
     audit.reasons = reasons;
     audit.skipped = selection.skipped();
     audit

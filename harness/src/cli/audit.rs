@@ -1,13 +1,11 @@
 //! `growler audit`: tests a system against DynamoDB's guarantees.
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::time::Duration;
 
 use anyhow::Context;
 use clap::Args;
-use growler_results::audit::Audit;
 use growler_results::files::baseline_file::BaselineFile;
-use growler_results::run::read_json;
 use growler_results::schema::Versioned;
 use growler_results::verdict::Verdict;
 use serde_json::json;
@@ -56,7 +54,7 @@ pub(crate) struct AuditCommand {
     case: Option<String>,
 
     /// End at the first violation
-    #[arg(long, conflicts_with_all = ["baseline", "expect_file"])]
+    #[arg(long, conflicts_with = "baseline")]
     fail_fast: bool,
 
     /// Random seed of every run
@@ -69,10 +67,6 @@ pub(crate) struct AuditCommand {
 
     #[command(flatten)]
     known: BaselineOptions,
-
-    /// The audit.json of an earlier audit: its anomalies and the guarantees it lacks do not fail this one, and what it kept must still be offered
-    #[arg(long, value_name = "FILE", conflicts_with_all = ["baseline", "baseline_update"])]
-    expect_file: Option<PathBuf>,
 
     /// Output directory
     #[arg(long, default_value = "runs", value_name = "DIR")]
@@ -92,10 +86,6 @@ pub(crate) struct AuditCommand {
 impl AuditCommand {
     pub(crate) fn run(mut self) -> Result<Verdict, CommandError> {
         self.selection.check().usage()?;
-        let earlier = self.expect_file.as_deref().map(earlier).transpose().usage()?;
-        if earlier.as_ref().is_some_and(|earlier| earlier.baseline.is_some()) {
-            self.known.baseline.clone_from(&self.expect_file);
-        }
         let given = self.known.read().usage()?;
         self.known.warn_of_unknown_keys();
         self.known.resolve_links();
@@ -103,7 +93,7 @@ impl AuditCommand {
         let overlap = self.overlap(cluster.as_ref());
         let plan = Plan::new(self.selection.guarantees(), self.time, overlap);
         self.add_own_options(plan.peak());
-        let left_out = plan.leave_out(&mut self.selection, &self.options, self.seed, earlier.as_ref());
+        let left_out = plan.leave_out(&mut self.selection, &self.options, self.seed);
         self.selection.check().usage()?;
         let plan =
             Plan::new(self.selection.guarantees(), self.time, overlap).with_baseline(self.known.clone());
@@ -148,14 +138,8 @@ impl AuditCommand {
             None => self.endpoint.join(", "),
         };
         let directory = reports.folder.path().to_owned();
-        let mut audit = audit::evaluate(
-            &mut reports.suite,
-            target,
-            &directory,
-            &self.selection,
-            earlier.as_ref(),
-            given.as_ref(),
-        );
+        let mut audit =
+            audit::evaluate(&mut reports.suite, target, &directory, &self.selection, given.as_ref());
         audit.limits = limits;
         audit.left_out = left_out;
         audit.not_reached = not_reached;
@@ -190,13 +174,12 @@ impl AuditCommand {
     }
 
     /// Names the first option or baseline, if any, that restricts the audit to short runs with faults on a timer, instead of
-    /// runs of fault scenarios. Existing CI checks that use these were set up with such runs.
+    /// runs of fault scenarios.
     fn keeps_runs_short(&self, baseline: Option<&BaselineFile>) -> Option<&'static str> {
         let causes = [
             (self.time.is_some(), "--time"),
             (self.options.has_plan(), "--plan"),
             (self.options.has_cap(), "a cap"),
-            (self.expect_file.is_some(), "--expect-file"),
             (baseline.is_some_and(audit::goals::keeps_timed_faults), "the baseline"),
         ];
         causes.into_iter().find_map(|(applies, cause)| applies.then_some(cause))
@@ -236,8 +219,4 @@ impl AuditCommand {
             value.into_iter().for_each(|value| self.options.set(name, value));
         }
     }
-}
-
-fn earlier(file: &Path) -> anyhow::Result<Audit> {
-    read_json(file)?.with_context(|| format!("--expect-file: there is no {}", file.display()))
 }

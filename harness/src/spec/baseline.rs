@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{anyhow, bail, ensure};
 use clap::Args;
+use growler_results::audit::read_as_baseline;
 use growler_results::baseline::Gate;
 use growler_results::files::baseline_file::BaselineFile;
 use growler_results::run::RunError;
@@ -64,7 +65,7 @@ impl BaselineOptions {
         };
 
         let name = path.display();
-        let file = BaselineFile::read(path).map_err(|error| match error {
+        let file = read_as_baseline(path).map_err(|error| match error {
             RunError::Malformed { reason, .. } => {
                 anyhow!("{name} is not a baseline (JSON in UTF-8): {reason}. After a merge conflict, take either side and update it")
             }

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
+use growler_results::audit::read_as_baseline;
 use growler_results::baseline::Record;
 use growler_results::files::baseline_file::BaselineFile;
 use growler_workloads::builtin::api::sweep_ids;
@@ -17,7 +18,7 @@ fn projects() -> impl Iterator<Item = TempDir> {
     releases_with("baselines.tar.zst").into_iter().map(|release| unpack(&release, "baselines"))
 }
 
-/// The projects that have a file which the first releases lack. There must be one.
+/// The projects that have a file which some releases lack. There must be one.
 fn projects_with(file: &str) -> Vec<TempDir> {
     let found = Vec::from_iter(projects().filter(|project| project.path().join(file).exists()));
     assert!(!found.is_empty(), "no release has {file}");
@@ -66,6 +67,42 @@ fn baselines_are_read_whole() {
             assert_eq!(read["app"], stored["app"], "{name}");
         }
     }
+}
+
+/// Writes an `audit.json` without the field `baseline`.
+fn audit_without_baseline(file: &Path, rows: &[(&str, &str, Value)], causes: &[Value]) {
+    let rows = rows.iter().map(|(workload, answer, anomalies)| {
+        json!({"promise": "", "source": "", "workload": workload, "answer": answer, "anomalies": anomalies,
+            "operations": 1, "races": 1})
+    });
+    let audit = json!({"schema": 1, "verdict": "violation", "target": "", "started": "", "command": [],
+        "promises": Vec::from_iter(rows), "causes": causes});
+    std::fs::write(file, audit.to_string()).unwrap();
+}
+
+#[test]
+fn an_audit_without_a_baseline_gives_the_names_of_its_anomalies() {
+    let directory = tempfile::tempdir().unwrap();
+    let file = directory.path().join("audit.json");
+    let rows = [
+        ("api", "broken", json!({"wrong-item": 1})),
+        ("register", "broken", json!({"lost-write": 2})),
+        ("counter", "kept", json!({})),
+        ("scan", "not-shown", json!({})),
+        ("ttl", "not-shown", json!({})),
+        ("bank", "not-offered", json!({})),
+    ];
+    let finding = json!({"anomaly": "skipped-item", "workload": "scan", "count": 1, "side_effect": true, "example": ""});
+    let cause = json!({"cause": "", "summary": "", "breaks": [], "undecided": [], "known": false, "findings": [finding]});
+    audit_without_baseline(&file, &rows, &[cause]);
+
+    let read = read_as_baseline(&file).unwrap().unwrap();
+
+    assert!(read.is_audit(), "an update must not replace it");
+    assert_eq!(
+        json!(read.workloads),
+        json!({"counter": {}, "register": {"anomalies": ["lost-write"]}, "scan": {"anomalies": ["skipped-item"]}})
+    );
 }
 
 #[test]
@@ -129,7 +166,7 @@ fn a_test_knows_every_recorded_failure() {
 #[ignore = "long"]
 fn a_stored_audit_keeps_its_verdict_and_gates_the_next() {
     let options =
-        "--only api --expect-file audit/audit.json --max-requests 1200 --timeout 30s --min-sensitivity 0";
+        "--only api --baseline audit/audit.json --max-requests 1200 --timeout 30s --min-sensitivity 0";
 
     for project in projects() {
         let here = project.path();

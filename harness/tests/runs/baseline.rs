@@ -128,14 +128,14 @@ fn an_audit_is_the_baseline_of_the_next() {
     fs::write(here.join("a.json"), earlier.to_string()).unwrap();
     exits_with(254, here, &format!("{audit} --baseline a.json --baseline-update"));
 
-    let printed = exits_with(1, here, &format!("{audit} --seed 2 --expect-file a.json"));
+    let printed = exits_with(1, here, &format!("{audit} --seed 2 --baseline a.json"));
     assert!(printed.contains(&format!("new: {case}: ")), "{printed}");
     for name in ["summary.md", "junit.xml", "audit.html"] {
         assert!(report(here, name).contains("a.json: 1 new"), "{name}");
     }
 
     // The link moves to the next audit as soon as that starts.
-    let printed = exits_with(0, here, &format!("{audit} --seed 3 --expect-file runs/latest/audit.json"));
+    let printed = exits_with(0, here, &format!("{audit} --seed 3 --baseline runs/latest/audit.json"));
     assert!(
         printed.contains("\nbroken: api (known)\n") && printed.contains("\nknown findings: "),
         "{printed}"

@@ -131,11 +131,6 @@ mod tests {
             command: vec!["audit".to_owned()],
             promises: vec![asked("one", Answer::Kept), broken, asked("three", Answer::NotOffered)],
         };
-        let anomalies = |names: &[&str]| names.iter().map(|name| ((*name).to_owned(), 1)).collect();
-        assert!(audit.knows("bank", &anomalies(&["torn-read"])));
-        assert!(!audit.knows("bank", &anomalies(&["torn-read", "lost-write"])));
-        assert!(!audit.knows("bank", &anomalies(&[])));
-        assert!(!audit.knows("set", &anomalies(&["torn-read"])));
         let lines = audit.lines();
         assert_eq!(lines[0], "one    kept         1\u{202f}234 operations, 56 races, sensitivity 0.98");
         assert_eq!(lines[1], "two    broken       torn-read (3)");

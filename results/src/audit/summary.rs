@@ -153,8 +153,8 @@ impl Audit {
         facts
     }
 
-    /// The workload's name with a qualifier, if one applies: `api (known)` if the baseline or `--expect-file` covers its
-    /// anomalies, or `api (12 % of the sweep)` if the guarantee is kept.
+    /// The workload's name with a qualifier, if one applies: `api (known)` if the baseline covers its anomalies, or
+    /// `api (12 % of the sweep)` if the guarantee is kept.
     fn name_with_standing(&self, row: &Asked) -> String {
         let remark = if row.known { Some("known".to_owned()) } else { self.share_kept(row) };
         remark.map_or_else(|| row.workload.clone(), |remark| format!("{} ({remark})", row.workload))
@@ -230,8 +230,8 @@ impl Audit {
         [failing, accepted].concat()
     }
 
-    /// What the workload `api` covered, in one line, or `None` if that was not recorded. A file from an earlier release
-    /// has no counts of cases, so its features are counted instead.
+    /// What the workload `api` covered, in one line, or `None` if that was not recorded. If `cases` is absent, the
+    /// features are counted instead.
     pub(super) fn exercised(&self) -> Option<String> {
         if let [Some(run), Some(sweep), Some(random)] =
             ["run", "sweep", "random"].map(|name| self.cases.get(name).copied())
@@ -296,7 +296,7 @@ impl CauseGroup {
     /// Returns `diagnostic` with the baseline status and count of `finding`, because the run that stored it may not have had the
     /// baseline. It also clears `is_symptom`.
     fn marked(&self, finding: &FindingCount, diagnostic: Diagnostic) -> Diagnostic {
-        // An expect-file of an early release marks only whole causes.
+        // `status` may be absent although the cause is known.
         let baseline = finding.status.or(self.known.then_some(BaselineStatus::Known));
         // An audit groups findings by their causes, and not by the incidents of one run.
         Diagnostic {

@@ -44,7 +44,7 @@ fn cases(suite: &SuiteFile, runs: &SuiteRuns, summary: &Summary) -> TestSuite {
     for (name, value) in [("verdict", verdict), ("again", rerun_line(&suite.command).as_str())] {
         cases.add_property(Property::new(name, visible(value).as_ref()));
     }
-    // An audit may know a finding from `--expect-file`, which its run did not have.
+    // A stored audit may mark a finding as known although its run does not.
     let fails_command = |kind: &str| summary.failing().any(|finding| finding.kind == kind);
     for row in &suite.rows {
         let notes = suite.notes_of(row);

@@ -18,7 +18,6 @@ use growler_results::verdict::{Limitation, Verdict};
 use growler_results::{Results, RunFolder, TestFile};
 use growler_workloads::audit::{Attribution, Evidence, Guarantee, attribute};
 
-use crate::compat;
 use crate::spec::API;
 
 pub(super) struct Outcome {
@@ -34,18 +33,16 @@ pub(super) struct Finding<'a> {
     /// The workload that found it.
     pub(super) workload: &'static str,
     pub(super) name: &'a str,
-    /// The names it had before it was named after its cause.
-    pub(super) general_names: &'a [String],
     pub(super) explanation: &'a str,
     /// For a finding of `api`, the features of the request at fault.
     pub(super) features: Vec<&'static str>,
     pub(super) attribution: Attribution,
-    /// How it compares with the baseline or `--expect-file`.
+    /// How it compares with the baseline.
     pub(super) status: Option<BaselineStatus>,
 }
 
 impl Finding<'_> {
-    /// Whether the baseline or `--expect-file` keeps it from failing the audit.
+    /// Whether the baseline keeps it from failing the audit.
     pub(super) fn is_known(&self) -> bool {
         self.status.is_some_and(|status| status != BaselineStatus::New)
     }
@@ -140,17 +137,12 @@ impl Outcome {
         if findings.iter().any(|finding| !finding.is_known() && is_concerned(finding)) {
             return Verdict::Violation;
         }
-        let unexcused: &[Verdict] = match self.run.verdict {
-            Some(Verdict::Usage) if self.limitation().is_some() => {
-                &[Verdict::Internal, Verdict::Interrupted, Verdict::Environment]
-            }
-            // No defect of the system excuses these.
-            Some(Verdict::Violation) if !self.evidence.is_empty() && self.changes().is_none() => {
-                &[Verdict::Internal, Verdict::Interrupted]
-            }
-            other => return other.unwrap_or(Verdict::Interrupted),
-        };
-        unexcused.iter().copied().find(|verdict| self.run.also.contains(verdict)).unwrap_or(Verdict::Pass)
+        if self.run.verdict != Some(Verdict::Usage) || self.limitation().is_none() {
+            return self.run.verdict.unwrap_or(Verdict::Interrupted);
+        }
+        // No limitation of the system excuses these.
+        let unexcused = [Verdict::Internal, Verdict::Interrupted, Verdict::Environment];
+        unexcused.into_iter().find(|verdict| self.run.also.contains(verdict)).unwrap_or(Verdict::Pass)
     }
 }
 
@@ -160,7 +152,7 @@ fn read_results(run: &Path) -> anyhow::Result<Results> {
 }
 
 fn limitation(results: &Results) -> Option<Limitation> {
-    results.limitation.or_else(|| compat::limitation(results)).filter(|_| results.verdict == Verdict::Usage)
+    results.limitation.filter(|_| results.verdict == Verdict::Usage)
 }
 
 /// What the progress lines call a run that a limitation kept from starting its load.
@@ -178,7 +170,6 @@ pub(super) fn findings(outcomes: &[Outcome]) -> Vec<Finding<'_>> {
         .map(|((outcome, (finding, evidence)), attribution)| Finding {
             workload: outcome.guarantee.workload,
             name: finding.name(),
-            general_names: &finding.general_names,
             explanation: &finding.anomaly.explanation,
             features: evidence.request_features(),
             attribution,

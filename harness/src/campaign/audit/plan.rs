@@ -7,7 +7,6 @@ use std::time::Duration;
 use anyhow::{Context, ensure};
 use growler_checker::anomaly::dynamodb::ATTRIBUTE_NOT_REMOVED;
 use growler_checker::collections::collect_tree::CollectTree;
-use growler_results::audit::Audit;
 use growler_workloads::audit::{GUARANTEES, Guarantee};
 use growler_workloads::descriptor::TableKind;
 use growler_workloads::registry::{table_kind, table_kind_of};
@@ -27,7 +26,7 @@ const PARALLEL: u32 = 2;
 /// The default `--time` for all guarantees but the optional ones. Each run gets its part of that.
 const TIME: Duration = Duration::from_secs(300);
 
-/// The load of each run if `--time` is too short for any, and its time for checking. Released versions accepted every `--time`.
+/// The load of each run if `--time` is too short for any, and its time for checking.
 const FALLBACK: (Duration, Duration) = (Duration::from_secs(15), Duration::from_secs(10));
 
 /// The workloads that report an ignored `REMOVE` before their load, and then do without it.
@@ -149,13 +148,12 @@ impl Plan {
         selection: &mut Selection,
         options: &RunOptions,
         seed: u64,
-        earlier: Option<&Audit>,
     ) -> BTreeMap<String, String> {
         let mut reasons = BTreeMap::new();
         for &guarantee in &self.guarantees {
             let name = guarantee.workload;
             if selection.is_optional(name)
-                && let Some(why) = self.obstacle(guarantee, options, seed, earlier)
+                && let Some(why) = self.obstacle(guarantee, options, seed)
             {
                 selection.skip.push(name.to_owned());
                 reasons.insert(name.to_owned(), why);
@@ -164,13 +162,7 @@ impl Plan {
         reasons
     }
 
-    fn obstacle(
-        &self,
-        guarantee: &'static Guarantee,
-        options: &RunOptions,
-        seed: u64,
-        earlier: Option<&Audit>,
-    ) -> Option<String> {
+    fn obstacle(&self, guarantee: &'static Guarantee, options: &RunOptions, seed: u64) -> Option<String> {
         let name = guarantee.workload;
         let unless = |why: &str| Some(format!("{why}; add --include {name} to run it"));
         if options.get("table").is_some() {
@@ -190,9 +182,6 @@ impl Plan {
         }
         if options.get("allow-remote").is_some() {
             return unless("it may cost money on a remote endpoint");
-        }
-        if earlier.is_some_and(|earlier| earlier.table.promises.iter().all(|row| row.workload != name)) {
-            return unless("--expect-file does not have it");
         }
         let needed = least_load(guarantee, options);
         if needed > self.load { unless(&format!("it needs {needed:?} of load")) } else { None }

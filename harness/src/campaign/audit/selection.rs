@@ -1,9 +1,8 @@
 //! `--only`, `--include`, `--skip` and `--require`: which guarantees an audit tests, and which it must decide.
 //!
-//! An audit leaves out `global-table`, `global-table-strong` and `restore` with `--allow-remote` or `--table`, if
-//! `--expect-file` lacks them, or if the target or `--time` does not suffice. To treat one like any other guarantee, name
-//! it in `--include`, `--only` or `--require`. `--require all` does not name it. Otherwise it fails the audit only with a
-//! violation.
+//! An audit leaves out `global-table`, `global-table-strong` and `restore` with `--allow-remote` or `--table`, or if the target
+//! or `--time` does not suffice. To treat one like any other guarantee, name it in `--include`, `--only` or `--require`.
+//! `--require all` does not name it. Otherwise it fails the audit only with a violation.
 
 use anyhow::{bail, ensure};
 use clap::Args;

@@ -96,7 +96,7 @@ fn check_row(suite: &mut SuiteFile, row: usize, folder: &SuiteFolder, given: &Pa
                 revision(&run, *results, recorded.as_deref())
             }
         };
-        // Leave an unchanged run as it was counted. That cannot be recomputed, since an audit does not store its expect-file.
+        // Leave an unchanged run as it was counted. That cannot be recomputed, since an audit counts a run by the others too.
         let Some(revision) = revision else { continue };
 
         let run = &mut suite.rows[row].runs[at];

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use anyhow::bail;
-use growler_results::files::baseline_file::BaselineFile;
+use growler_results::audit::read_as_baseline;
 use growler_results::files::directory::ResultDirectory;
 use growler_results::run::RunError;
 
@@ -20,7 +20,7 @@ pub(super) fn check(option: &str, path: &Path) -> anyhow::Result<()> {
 }
 
 fn is_baseline(path: &Path) -> bool {
-    path.is_file() && matches!(BaselineFile::read(path), Ok(Some(_)) | Err(RunError::Newer { .. }))
+    path.is_file() && matches!(read_as_baseline(path), Ok(Some(_)) | Err(RunError::Newer { .. }))
 }
 
 /// Rejects a path for an HTML report as `check` does, but accepts any `index.html`, since `growler report` can write that again.

@@ -42,7 +42,7 @@ fn optional_rows_run_where_they_are_free_and_fit() {
         let include = include.iter().map(|name| (*name).to_owned()).collect();
         let mut selection = Selection { include, ..Selection::default() };
         let plan = |selection: &Selection| Plan::new(selection.guarantees(), None, Overlap::Parallel);
-        plan(&selection).leave_out(&mut selection, &options, 1, None);
+        plan(&selection).leave_out(&mut selection, &options, 1);
         let specs = specs(&plan(&selection), &options);
         assert_eq!(specs.len() + selection.skip.len(), GUARANTEES.len());
         selection.skip.join(" ")
