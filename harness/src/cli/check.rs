@@ -105,7 +105,7 @@ pub(crate) struct CheckCommand {
     all_reads: bool,
 
     /// Report a check as unknown (2) after this time [default: only a step budget, at most minutes]
-    #[arg(long, alias = "time-limit", value_parser = crate::spec::duration, value_name = "TIME")]
+    #[arg(long, value_parser = crate::spec::duration, value_name = "TIME")]
     check_time: Option<Duration>,
 
     /// End as unknown (2) rather than use more memory, e.g. `4GB` [default: 90 % of what is available]
@@ -113,7 +113,7 @@ pub(crate) struct CheckCommand {
     memory_limit: Option<u64>,
 
     /// Also write an HTML report to this file (for a run, use `growler report RUN`)
-    #[arg(long, alias = "page", value_name = "FILE")]
+    #[arg(long, value_name = "FILE")]
     html: Option<PathBuf>,
 
     #[command(flatten)]

@@ -203,10 +203,10 @@ fn a_check_that_runs_out_of_time_is_unknown_and_no_pass() {
     std::fs::write(&path, lines.concat()).unwrap();
 
     let file = path.to_str().unwrap();
-    let output = run(&["check", file, "--model", "cas-register", "--time-limit", "0s"]);
+    let output = run(&["check", file, "--model", "cas-register", "--check-time", "0s"]);
     assert_eq!(code(output.status), 2, "{}", stderr(&output));
     assert!(stdout(&output).contains("raise --check-time"), "{}", stdout(&output));
-    let output = run(&["check", file, "--model", "cas-register", "--time-limit", "10m"]);
+    let output = run(&["check", file, "--model", "cas-register", "--check-time", "10m"]);
     assert_eq!(code(output.status), 1, "{}", stderr(&output));
 }
 

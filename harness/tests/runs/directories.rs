@@ -38,7 +38,7 @@ fn a_suite_and_an_audit_are_checked_run_by_run() {
     write_suite(home, "pass", "pass");
     let printed: Value = serde_json::from_str(&expect(home, "check suite/suite.json --json", 1)).unwrap();
     assert_eq!(printed["rows"][0]["runs"][0]["verdict"], "violation");
-    expect(home, "check suite --page page.html", 254);
+    expect(home, "check suite --html page.html", 254);
 
     // An audit counts a known violation as a pass.
     write_suite(home, "violation", "pass");
@@ -88,13 +88,13 @@ fn no_output_replaces_a_file_of_any_kind_of_directory() {
     for file in ["baseline.json", "results/app.json", "suite/suite.json", &format!("{run}/results.json")] {
         let before = fs::read(home.join(file)).unwrap();
         expect(home, &format!("export {run} --format perfetto --out {file}"), 254);
-        expect(home, &format!("check {run} --page {file}"), 254);
+        expect(home, &format!("check {run} --html {file}"), 254);
         expect(home, &format!("compare {run} {run} --html {file}"), 254);
         assert_eq!(fs::read(home.join(file)).unwrap(), before);
     }
 
     expect(home, &format!("export {run} --format jsonl --out bare.jsonl"), 0);
-    expect(home, "check bare.jsonl --page ./bare.jsonl", 254);
+    expect(home, "check bare.jsonl --html ./bare.jsonl", 254);
 
     fs::write(home.join("app.json"), r#"{"name": "of another tool"}"#).unwrap();
     expect(home, &format!("export {run} --format perfetto --out app.json"), 0);

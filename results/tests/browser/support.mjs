@@ -94,11 +94,11 @@ export function buildRun({ operations, faults = [], leaders = [], logs = {}, opt
   return { file: join(directory, "index.html"), results: JSON.parse(results), indexes: invocations.map(event => event.index) };
 }
 
-/** The page of `growler check --page` for these events, with more arguments. */
+/** The page of `growler check --html` for these events, with more arguments. */
 export function buildPage(events, options = []) {
   const history = join(mkdtempSync(join(scratch, "history-")), "history.jsonl"), file = `${history}.html`;
   writeFileSync(history, lines(events));
-  growler(["check", history, "--page", file, ...options], [0, 1]);
+  growler(["check", history, "--html", file, ...options], [0, 1]);
   return { file };
 }
 

@@ -61,7 +61,7 @@ fn the_picture_blames_the_later_acquire_even_if_its_token_is_less() {
     };
     std::fs::write(&history, events.into_iter().zip(0..).map(line).collect::<Vec<_>>().join("\n") + "\n")
         .unwrap();
-    let (code, said) = outcome(&["check", history.to_str().unwrap(), "--page", page.to_str().unwrap()]);
+    let (code, said) = outcome(&["check", history.to_str().unwrap(), "--html", page.to_str().unwrap()]);
     assert_eq!(code, 1, "{said}");
     let page = std::fs::read_to_string(page).unwrap();
     assert!(page.contains("gave lock m0 to client 0 while client 3 held it") && !page.contains("a total of"));
