@@ -283,18 +283,21 @@ fn an_environment_error_is_repeated_and_yields_only_to_a_later_result() {
         suite["started"] = json!("2999-01-01T00:00:00Z");
         suite["rows"][0]["runs"][0]["run"] = Value::Null;
     });
-    // As an earlier release left it when it was killed.
-    edit(&first.join("suite.json"), |suite| {
-        forget(suite, 1);
-        suite["versions"] = json!({"growler": "0.1.0"});
-    });
-    fs::rename(place.path("a/части-1"), place.path("a/------1")).unwrap();
+    // As if it had been killed.
+    let record = first.join("suite.json");
+    edit(&record, |suite| forget(suite, 1));
     fs::write(place.path("up"), "").unwrap();
-    let said = ["seed 1 was run again after an environment error", "an earlier release of growler began"];
-    let second = place.expect(resume, 0, &said);
+
+    let ours = json(&record)["versions"].take();
+    edit(&record, |suite| suite["versions"] = json!({"growler": "0.1.0"}));
+    place.expect(resume, 254, &["the version of growler differs (0.1.0 and "]);
+    place.expect("merge a --out m", 254, &["is from another version of growler (0.1.0)"]);
+    place.expect("report a/latest", 0, &[]);
+    edit(&record, |suite| suite["versions"] = ours);
+
+    let second = place.expect(resume, 0, &["seed 1 was run again after an environment error"]);
     assert_eq!(first.file_name(), second.file_name());
     assert!(directory_of(&second, 0).join("nodes/узел/node.log").is_file());
-    let said = ["a later result replaces an environment error", "is from an earlier release"];
-    place.expect("merge failed a --out m", 0, &said);
+    place.expect("merge failed a --out m", 0, &["a later result replaces an environment error"]);
     place.expect("merge a failed-later --out m", 4, &["the most severe result counts"]);
 }

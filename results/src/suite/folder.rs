@@ -47,19 +47,12 @@ impl SuiteFolder {
     /// # Errors
     /// [`RunError::Io`] when they cannot be listed, [`RunError::TestName`] when the name is not usable.
     pub fn newest_first(out: &Path, name: &str) -> Result<Vec<Self>, RunError> {
-        let current = folder_name(name)?;
-        // Earlier releases also replaced non-ASCII letters in the name, so look under that name too.
-        let earlier = current.replace(|c: char| !c.is_ascii(), "-");
-        let earlier = (earlier != current).then_some(earlier);
-        let mut paths: Vec<PathBuf> = Vec::new();
-        for parent in earlier.into_iter().chain([current]).map(|name| out.join(name)) {
-            let listed = parent.read_dir().and_then(|list| list.map(|entry| Ok(entry?.path())).collect());
-            let listed: Vec<PathBuf> = match listed {
-                Err(e) if e.kind() == io::ErrorKind::NotFound => Vec::new(),
-                listed => listed.map_err(io_error("list", &parent))?,
-            };
-            paths.extend(listed);
-        }
+        let parent = out.join(folder_name(name)?);
+        let listed = parent.read_dir().and_then(|list| list.map(|entry| Ok(entry?.path())).collect());
+        let mut paths: Vec<PathBuf> = match listed {
+            Err(e) if e.kind() == io::ErrorKind::NotFound => Vec::new(),
+            listed => listed.map_err(io_error("list", &parent))?,
+        };
         paths.retain(|path| is_directory(path));
         paths.index_sort_by(|one, other| one.file_name().cmp(&other.file_name()));
         Ok(paths.into_iter().rev().map(|path| Self { path }).collect())

@@ -44,14 +44,12 @@ pub(crate) fn merge(roots: &[PathBuf], out: &Path) -> Result<Reports, CommandErr
 fn without_results(first: &StoredShard, all: &[StoredShard]) -> SuiteFile {
     let suites = || all.iter().map(|found| &found.suite);
     let runs = || first.suite.seeds.iter().map(|seed| Run { seed: *seed, ..Run::default() }).collect();
-    let mut versions = first.suite.versions.clone();
-    versions.retain(|name, _| suites().all(|suite| suite.versions.contains_key(name)));
     SuiteFile {
         name: first.suite.name.clone(),
         started: suites().map(|suite| suite.started.clone()).min().unwrap_or_default(),
         took_ms: suites().filter_map(|suite| suite.took_ms).max(),
         command: record::without_options(&first.suite.command, &["--shard", "--out"]),
-        versions,
+        versions: first.suite.versions.clone(),
         parallel: suites().map(|suite| suite.parallel).max().unwrap_or(1),
         seeds: first.suite.seeds.clone(),
         map: first.suite.map.clone(),

@@ -27,14 +27,11 @@ pub(super) fn difference(one: &SuiteFile, other: &SuiteFile) -> Option<String> {
         .or_else(|| (one.map != other.map).then(|| "the map differs".to_owned()))
 }
 
-/// The first releases recorded no build and shared one version, so a suite of theirs matches any growler.
+/// Another growler may plan or judge a run differently, so its results cannot be mixed with ours.
 fn build_difference(one: &SuiteFile, other: &SuiteFile) -> Option<String> {
-    if !one.versions.contains_key(BUILD) || !other.versions.contains_key(BUILD) {
-        return None;
-    }
     [("version", "growler"), ("build", BUILD)].into_iter().find_map(|(what, name)| {
-        let one = one.versions.get(name)?;
-        let other = other.versions.get(name)?;
+        let [one, other] =
+            [one, other].map(|suite| suite.versions.get(name).map_or("unknown", String::as_str));
         (one != other).then(|| format!("the {what} of growler differs ({one} and {other})"))
     })
 }

@@ -2,8 +2,7 @@
 //!
 //! A suite that has all its results is never continued, because they may be from an earlier revision of the system.
 //!
-//! Changed rows, seeds, shard count or `parallel`, and another build of growler, are usage errors. A `suite.json` that
-//! names no build is resumed and merged with a warning.
+//! Changed rows, seeds, shard count or `parallel`, and another build of growler, are usage errors.
 //!
 //! Resuming repeats only the runs that are unfinished or ended as `environment`, and never one with a violation.
 
@@ -17,8 +16,6 @@ use growler_results::suite::{SuiteFile, SuiteFolder};
 
 use super::{record, salvage};
 use crate::error::{Blame, CommandError};
-use crate::run::BUILD;
-use crate::terminal::warn;
 
 /// How long the runs of a killed suite may take to die.
 const EXIT_WAIT: Duration = Duration::from_secs(10);
@@ -65,9 +62,6 @@ fn open(folder: SuiteFolder, planned: &SuiteFile) -> Result<Option<Earlier>, Com
     if let Some(difference) = difference(&suite, planned) {
         let remedy = "restore that, or start again without --resume";
         return Err(anyhow!("{refusal}: {difference}; {remedy}")).usage();
-    }
-    if !suite.versions.contains_key(BUILD) {
-        warn("growler: warning: an earlier release of growler began this suite, and this build continues it");
     }
     wait_for_runs(&folder, &suite).context(refusal.clone()).environment()?;
     folder.reopen().context(refusal).environment()?;

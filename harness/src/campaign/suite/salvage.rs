@@ -16,7 +16,6 @@ use serde_json::Value;
 use super::child::{self, Ended};
 use super::outcome::Outcome;
 use super::record;
-use crate::compat;
 use crate::interrupt::Interrupt;
 use crate::status_file::{self, Record};
 
@@ -27,9 +26,8 @@ pub(super) fn last_attempt(folder: &SuiteFolder, stem: &str) -> Option<String> {
         Record::Run(directory) => Some(format!("runs/{}", directory.display())),
         Record::Warning(_) => None,
     });
-    let last = reported.last().or_else(|| compat::last_attempt(folder, stem));
     let is_plain = |path: &str| Path::new(path).components().all(|part| matches!(part, Component::Normal(_)));
-    last.filter(|relative| is_plain(relative) && folder.directory(relative).is_some())
+    reported.last().filter(|relative| is_plain(relative) && folder.directory(relative).is_some())
 }
 
 /// What the files of a run show. None if it recorded nothing. Only `log` and its status file are written to.
@@ -95,15 +93,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_status_file_names_the_last_attempt_and_in_old_suites_the_log_does() {
+    fn the_status_file_names_the_last_attempt() {
         let directory = tempfile::tempdir().unwrap();
         let folder = SuiteFolder::at(directory.path());
-        for name in ["logs", "runs/t/old", "runs/t/first", "runs/t/second"] {
+        for name in ["logs", "runs/t/first", "runs/t/second"] {
             fs::create_dir_all(directory.path().join(name)).unwrap();
         }
         let log = log_of(&folder, "1");
-        fs::write(&log, "run /moved/runs/t/old, seed 1\n").unwrap();
-        assert_eq!(last_attempt(&folder, "1").as_deref(), Some("runs/t/old"));
+        assert_eq!(last_attempt(&folder, "1"), None);
         for (last, expected) in [("t/second", Some("runs/t/second")), ("t/gone", None), ("../logs", None)] {
             let records = format!("{{\"run\":\"t/first\"}}\n{{\"run\":\"{last}\"}}");
             fs::write(child::status_file_of(&log), records).unwrap();

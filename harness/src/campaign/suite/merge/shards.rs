@@ -3,13 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
-use anyhow::{Context, bail};
+use anyhow::{Context, bail, ensure};
 use growler_results::files::directory::ResultDirectory;
 use growler_results::suite::{Shard, SuiteFile, SuiteFolder};
 use growler_results::verdict::Verdict;
 
 use crate::campaign::suite::record;
-use crate::run::BUILD;
 use crate::terminal::warn;
 
 pub(super) struct StoredShard {
@@ -41,20 +40,18 @@ pub(super) fn find(roots: &[PathBuf]) -> anyhow::Result<Vec<StoredShard>> {
     let Some(first) = all.first() else {
         bail!("every shard is missing: pass the directories that `growler suite --shard I/N` wrote")
     };
-    // A shard of an earlier release names no build, so it cannot stand for the others.
-    let first = all.iter().find(|found| found.suite.versions.contains_key(BUILD)).unwrap_or(first);
     for other in &all {
         if let Some(difference) = record::difference(&first.suite, &other.suite) {
             let (one, other) = (first.folder.path().display(), other.folder.path().display());
             bail!("{one} and {other} are shards of different suites: {difference}");
         }
-        if other.suite.versions.get(BUILD) != first.suite.versions.get(BUILD) {
-            let path = other.folder.path().display();
-            warn(&format!(
-                "growler: warning: {path} is from an earlier release of growler than other shards"
-            ));
-        }
     }
+    let version = first.suite.versions.get("growler").map_or("unknown", String::as_str);
+    ensure!(
+        version == env!("CARGO_PKG_VERSION"),
+        "{} is from another version of growler ({version}); merge with that version, or run the shards again",
+        first.folder.path().display()
+    );
     Ok(all)
 }
 
