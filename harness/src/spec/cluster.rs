@@ -322,7 +322,7 @@ impl ClusterFile {
         let stem = path.file_stem().map(|stem| stem.to_string_lossy().into_owned());
         let client = written.client.map(|command| {
             let at = format!("{}: client", text.at(&command));
-            vars.fill_client(command.into_inner()).context(at)
+            vars.fill_client(command.get_ref()).context(at)
         });
         let mut file = Self {
             path: path.to_owned(),

@@ -150,8 +150,7 @@ fn a_wrong_variable_or_pattern_is_a_usage_error() {
 #[test]
 #[ignore = "long"]
 fn a_secret_variable_is_not_stored_and_a_replay_asks_for_it() {
-    let fault =
-        "[faults.f]\nbegin = 'echo {{ vars.db_password }} | tee got; false'\nend = ':'\nproof = 'false'";
+    let fault = "[faults.f]\nbegin = 'echo {{ vars.db_password }} | tee got; false'\nproof = 'false'";
     let cluster = Cluster::new("honest {{ vars.db_password }}", &format!("{VARS}{fault}"));
     let said = cluster.test(3, "--faults custom --time 3s --var mode=x --var db_password=open~hunter2");
     assert_eq!(cluster.read("got"), "open hunter2\n");

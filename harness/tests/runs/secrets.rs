@@ -124,11 +124,9 @@ fn trivial_passwords_change_no_verdict_alarm_or_probe() {
     let faults = r#"alarms = ["denied admin/1", "denied admin/ok", "denied admin/test"]
 [faults.probed]
 begin = "echo probed admin/{{ vars.password }} >>{{ log }}"
-end = ":"
 proof = { log = "probed admin/PASSWORD" }
 [faults.searched]
 begin = "echo searched admin/{{ vars.password }} >>{{ log }}; echo $ALARM admin/{{ vars.password }} >>{{ log }}"
-end = ":"
 proof = "grep 'searched admin/{{ vars.password }}' {{ log }}"
 "#;
     let fault = |name: &str| json!({"fault": "custom", "targets": ["n1"], "detail": {"name": name}, "planned": [0, 600_000_000_000_u64]});

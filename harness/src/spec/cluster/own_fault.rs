@@ -7,7 +7,7 @@
 //! first, and one that waits delays the fault.
 //!
 //! A fault is healed once `end` has succeeded and `still-active` fails, or without that key, `proof`. If neither could fail, the
-//! file is rejected or the fault is not injected. That does not apply to an *event*, whose `end` is absent, `:` or `true`. If its
+//! file is rejected or the fault is not injected. That does not apply to an *event*, whose `end` is absent. If its
 //! `begin` uses `duration` or an external target is unavailable, as in a reboot, growler waits up to `deadline` for `proof` to
 //! fail.
 //!
@@ -20,7 +20,8 @@ use super::template_context::names_node;
 use super::template_engine::uses_any;
 use super::{ClusterFile, Condition, Variables};
 
-const NO_OPS: [&str; 5] = [":", "true", "/bin/true", "/usr/bin/true", "exit 0"];
+/// The `end` of an event, also in a journal.
+const TRUE: &str = "true";
 
 #[derive(Debug, Clone, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
@@ -64,7 +65,7 @@ impl OwnFault {
     pub(crate) fn heal_check(&self, end: &str, proof_held_before: bool) -> HealCheck<'_> {
         match &self.still_active {
             Some(probe) => HealCheck::StillActive(probe),
-            None if does_nothing(end) => HealCheck::Nothing,
+            None if end == TRUE => HealCheck::Nothing,
             None if proof_held_before || stays_true(&self.proof) => HealCheck::EndOnly,
             None => HealCheck::Proof,
         }
@@ -92,22 +93,14 @@ impl OwnFault {
 }
 
 fn default_end() -> String {
-    "true".to_owned()
+    TRUE.to_owned()
 }
 
-fn does_nothing(script: &str) -> bool {
-    let lines = script.lines().map(str::trim).filter(|line| !line.starts_with('#'));
-    let code = lines.map(|line| line.split_once(" #").map_or(line, |(code, _)| code));
-    let mut commands = code.flat_map(|line| line.split(';')).map(str::trim);
-
-    commands.all(|command| command.is_empty() || NO_OPS.contains(&command))
-}
-
-/// Whether a probe is constant, or searches a node's log, which never retracts a line.
+/// Whether a probe is `true`, or searches a node's log, which never retracts a line.
 fn stays_true(probe: &Condition) -> bool {
     match probe {
         Condition::Log(_) => true,
-        Condition::Command(command) => does_nothing(command) || uses_any(command, &["log"]),
+        Condition::Command(command) => command == TRUE || uses_any(command, &["log"]),
         Condition::Http(_) => false,
     }
 }
@@ -128,9 +121,6 @@ mod tests {
         let own = Condition::Command("is-on".to_owned());
         let cases = [
             ("proof = 'p'", HealCheck::Nothing),
-            ("proof = 'p'\nend = ''", HealCheck::Nothing),
-            ("proof = 'p'\nend = ' :; '", HealCheck::Nothing),
-            ("proof = 'p'\nend = 'true # an event; no undo'", HealCheck::Nothing),
             ("proof = 'p'\nend = ': >rules'", HealCheck::Proof),
             ("proof = 'p'\nend = 'true; undo'", HealCheck::Proof),
             ("proof = 'p'\nend = 'undo || true'", HealCheck::Proof),

@@ -97,13 +97,9 @@ impl Vars {
         register_document(&toml::from_str(text).unwrap_or_default(), &fill);
     }
 
-    /// Renders the cluster file's `client` command with `vars`. If the file has no parameters, the command is returned
-    /// unchanged, since older files may have literal braces in it.
-    pub(super) fn fill_client(&self, command: String) -> anyhow::Result<String> {
-        if self.0.is_empty() {
-            return Ok(command);
-        }
-        let filled = render(&command, context! { vars => minijinja::Value::from(Serde(self)) })?;
+    /// Renders the cluster file's `client` command with `vars`.
+    pub(super) fn fill_client(&self, command: &str) -> anyhow::Result<String> {
+        let filled = render(command, context! { vars => minijinja::Value::from(Serde(self)) })?;
         filled.map_err(|e| anyhow!("`{command}`: {}; a client's command has only `vars`", e.kind()))
     }
 }
