@@ -26,8 +26,8 @@ type Open = BTreeMap<String, Entry>;
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(untagged)]
 enum Entry {
+    /// A stored journal may have only the command.
     Command(String),
-    /// Used only where the command alone is not enough, since earlier releases cannot read this form.
     Detailed {
         command: String,
         proof_held_before: bool,
@@ -138,10 +138,7 @@ impl Journal {
         let secrets = self.secrets.values().filter(|secret| command.contains(secret));
         let secrets = Vec::from_iter(secrets.map(str::to_owned));
 
-        let entry = match proof_held_before || !secrets.is_empty() {
-            true => Entry::Detailed { command, proof_held_before, secrets },
-            false => Entry::Command(command),
-        };
+        let entry = Entry::Detailed { command, proof_held_before, secrets };
         self.change(|open| open.insert(what.to_owned(), entry))
     }
 
