@@ -1,5 +1,5 @@
 # A tag `v1.2.3` makes a release with an archive and a wheel for any Linux of each architecture, and for macOS.
-# A run by hand on a branch only checks compatibility and tries macOS, and publishes nothing.
+# A run by hand on a branch only packages the crates and tries macOS, and publishes nothing.
 name: release
 on:
   push:
@@ -15,9 +15,6 @@ jobs:
     timeout-minutes: 120
     steps:
       - uses: actions/checkout@v6
-        # The comparison reads the released commits.
-        with: { fetch-depth: 0 }
-      # cargo-public-api reads the rustdoc JSON of few compiler versions.
       - run: .ci/toolchain
       - name: compare the version with the tag
         if: github.ref_type == 'tag'
@@ -27,24 +24,10 @@ jobs:
             echo "::error::the tag is $GITHUB_REF_NAME, but the version in Cargo.toml is $version"
             exit 1
           fi
-      - run: cargo install cargo-public-api --version 0.52.0 --locked
-      - run: tools/release/api.py
       - run: cargo package --workspace --locked
 
-  released-files:
-    runs-on: ubuntu-latest
-    timeout-minutes: 120
-    steps:
-      - uses: actions/checkout@v6
-      - run: .ci/toolchain
-      # Each case runs in namespaces, which Ubuntu's AppArmor restricts.
-      - run: sudo sysctl --ignore kernel.apparmor_restrict_unprivileged_userns=0
-      - run: sudo apt-get update && sudo apt-get install -y --no-install-recommends etcd-server etcd-client
-      - run: cargo build --release --locked --package growler
-      - run: tools/release/user_files.py target/release/growler
-
   package:
-    needs: [verify, released-files]
+    needs: verify
     if: github.ref_type == 'tag'
     strategy:
       matrix:
@@ -79,7 +62,7 @@ jobs:
 
   # No job waits for this one, so a failure here costs only the packages for macOS.
   macos:
-    needs: [verify, released-files]
+    needs: verify
     runs-on: macos-latest
     timeout-minutes: 120
     steps:

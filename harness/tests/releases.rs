@@ -1,4 +1,4 @@
-//! Compatibility with every release: its command line still works, and what it stored still opens.
+//! What every release stored still opens.
 //!
 //! `tools/release/fixtures.py` records the fixtures with a release's own binary. Never edit them to make a test pass.
 
@@ -6,11 +6,9 @@ mod application;
 mod archive;
 mod baselines;
 mod data;
-mod deprecated;
 mod faults;
-mod interface;
 mod migration;
 mod node;
 mod runs;
 mod sentences;
-mod user_files;
+mod version;

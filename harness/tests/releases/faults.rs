@@ -1,4 +1,5 @@
-//! What each release stored about faults: the plans of its runs, and the journal of a run that was killed.
+//! What each release stored about faults: the plans of its runs, the plans that users wrote for it, and the journal of a run that
+//! was killed.
 
 use std::fs;
 use std::path::Path;
@@ -7,7 +8,7 @@ use growler_nemesis::Plan;
 use growler_nemesis::scenario::stored_plan::StoredPlan;
 use serde_json::{Value, json};
 
-use crate::support::fixture::{names_in, releases_with, unpack};
+use crate::support::fixture::{names_in, path, releases_with, unpack};
 use crate::support::ports::reserve_address;
 use crate::support::{TestRun, code, growler, json, stderr, stdout};
 
@@ -56,6 +57,38 @@ fn plans_are_read_whole() {
                     printed.contains(&format!("{count} × {}", fault.fault)),
                     "{release}/{name}: {printed}"
                 );
+            }
+        }
+    }
+}
+
+/// Whether `read` has all that `written` has. It may add defaults.
+fn contains(read: &Value, written: &Value) -> bool {
+    match (read, written) {
+        (Value::Object(_), Value::Object(fields)) => {
+            fields.iter().all(|(name, field)| contains(&read[name], field))
+        }
+        (Value::Array(read), Value::Array(written)) => {
+            read.len() == written.len()
+                && read.iter().zip(written).all(|(read, written)| contains(read, written))
+        }
+        _ => read == written,
+    }
+}
+
+/// Unlike the plans of runs, these leave out every field that has a default.
+#[test]
+fn written_plans_are_read_whole() {
+    for release in releases_with("written-plans") {
+        let directory = path(&release, "written-plans");
+        for name in names_in(&directory) {
+            let written = json(&directory.join(&name));
+            let plan: StoredPlan = serde_json::from_value(written.clone()).unwrap();
+
+            assert!(plan.faults.len() + plan.scenarios.len() > 0, "{release}/{name}");
+            let read = json!(plan);
+            for field in ["faults", "scenarios"].into_iter().filter(|field| !written[field].is_null()) {
+                assert!(contains(&read[field], &written[field]), "{release}/{name}: {read}");
             }
         }
     }
