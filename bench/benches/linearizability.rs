@@ -4,6 +4,7 @@
 //! Times are processor times of the one thread that works, so that a busy machine does not count. Memory is
 //! measured apart, each case in a process of its own (the program `linearize`), from the kernel's high-water
 //! mark; the operations themselves are its input, and are shown apart.
+#![allow(clippy::print_stderr, reason = "it reports its measurements there")]
 
 use std::cell::{LazyCell, RefCell};
 use std::fmt::Write as _;

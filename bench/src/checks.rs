@@ -5,6 +5,7 @@
 //! kernel's high-water mark during one check, less what was there before: the events themselves, which the
 //! table shows apart. It is measured in a process of its own, since what the allocator keeps of one check would
 //! hide what the next one takes.
+#![allow(clippy::print_stderr, reason = "it reports its measurements there")]
 
 use std::cell::{LazyCell, RefCell};
 use std::fmt::Write as _;

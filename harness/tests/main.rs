@@ -1,5 +1,5 @@
 //! The end-to-end tests and the checks of the repository, in one binary. Declare each new test file here.
-#![allow(clippy::unwrap_used, reason = "a test may panic")]
+#![allow(clippy::unwrap_used, clippy::print_stderr, reason = "a test may panic")]
 
 mod blindness;
 mod builds;

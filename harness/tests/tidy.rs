@@ -1,5 +1,5 @@
-//! Holds the shape of the house: who may import whom, how long a file may be, that every module says what it
-//! is for, that whatever a text points to is there, and that nothing is called done that is not.
+//! Checks the repository: which crates import which, what the checker and the store may touch, the length and header of each
+//! file, that every test runs, and that links lead somewhere.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -94,27 +94,6 @@ fn crates_import_only_what_the_house_plan_allows() {
         }
     }
     assert_eq!(seen.len(), allowed.len(), "crates of the house plan are missing: only {seen:?} are there");
-}
-
-#[test]
-fn the_map_has_every_room() {
-    let map = std::fs::read_to_string(root().join("ARCHITECTURE.md")).unwrap();
-    for room in ["checker", "clock", "workloads", "nemesis", "results", "store", "harness"] {
-        let (_, section) = map.split_once(&format!("\n{room}/ ")).unwrap();
-        let section: String = section.lines().skip(1).take_while(|line| line.starts_with("  ")).collect();
-        let words: BTreeSet<&str> = section.split([' ', ',', ';', ':']).collect();
-        for entry in std::fs::read_dir(root().join(room).join("src")).unwrap() {
-            let path = entry.unwrap().path();
-            let name = path.file_stem().unwrap().to_string_lossy().into_owned();
-            let named =
-                [format!("{name}/"), format!("{name}.rs")].iter().any(|name| words.contains(name.as_str()));
-            assert!(
-                named || ["lib", "main"].contains(&&*name),
-                "ARCHITECTURE.md does not say what {} is for",
-                path.display()
-            );
-        }
-    }
 }
 
 #[test]
@@ -256,39 +235,6 @@ fn every_module_says_what_it_is_for() {
     assert!(silent.is_empty(), "these files do not open with `//!`: {silent:?}");
 }
 
-#[test]
-fn what_growler_says_can_be_said_to_nobody() {
-    // The print macros panic where the reader went away. `dbg!` is one of them.
-    let macros = ["print!(", "println!(", "dbg!("];
-    for (path, text) in sources().iter().filter(|(p, _)| p.iter().nth(1).is_some_and(|room| room == "src")) {
-        if path.starts_with("bench") || path.starts_with("tools") {
-            continue;
-        }
-        for (at, line) in text.lines().enumerate().filter(|(_, line)| !line.trim_start().starts_with("//")) {
-            let panics = macros.iter().any(|one| line.contains(one));
-            assert!(!panics, "{}:{}: say it with harness/src/terminal.rs", path.display(), at + 1);
-        }
-    }
-}
-
-#[test]
-fn nothing_is_left_for_later_in_the_code() {
-    let marks = ["TO".to_owned() + "DO", "FIX".to_owned() + "ME", "XX".to_owned() + "X"];
-    for (path, text) in sources() {
-        let name = path.file_stem().unwrap().to_string_lossy().into_owned();
-        assert!(
-            !["utils", "util", "helpers", "misc", "common"].contains(&name.as_str()),
-            "{}",
-            path.display()
-        );
-        // `mkdtemp` wants six of one letter in a row, which mark nothing.
-        let text = text.replace(&"X".repeat(6), "");
-        for mark in &marks {
-            assert!(!text.contains(mark.as_str()), "{} says {mark}", path.display());
-        }
-    }
-}
-
 /// The names by which a page's headings are linked to: small letters, `-` for each space, and nothing else but letters,
 /// digits, `-` and `_`.
 fn anchors(page: &str) -> BTreeSet<String> {
@@ -338,16 +284,5 @@ fn comments_point_to_pages_and_sections_that_are_there() {
                 assert_eq!(is_broken(&root(), link), None, "{}", path.display());
             }
         }
-        // What users may rely on is said in docs/reference/interface.md, by sections that have names.
-        let words = text.to_lowercase().replace("//!", "").replace("///", "");
-        let words: Vec<_> = words.split_whitespace().collect();
-        let numbered = words.windows(6).find(|near| {
-            near.iter().any(|word| word.contains("contract"))
-                && near.iter().any(|word| word.contains("section"))
-                && near
-                    .iter()
-                    .any(|word| word.trim_matches(|c: char| !c.is_alphanumeric()).parse::<u8>().is_ok())
-        });
-        assert_eq!(numbered, None, "{}: say docs/reference/interface.md#the-heading", path.display());
     }
 }

@@ -3,7 +3,7 @@
 //!
 //! The list is `support::wire::LIES`. Each lie is told from the first request on, and again only under load.
 
-#![allow(clippy::unwrap_used, reason = "a test may panic")]
+#![allow(clippy::unwrap_used, clippy::print_stderr, reason = "a test may panic")]
 
 mod support;
 

@@ -2,6 +2,7 @@
 //! with several at once, writing to a real file.
 //!
 //! Run it with `cargo run --release -p growler-results --example recorder_cost`.
+#![allow(clippy::print_stderr, reason = "it reports its measurements there")]
 
 use std::time::Instant;
 

@@ -5,6 +5,7 @@
 //! Each writer appends entries of 300 bytes to a group of its own, one at a time, and waits until each
 //! is durable. The folder must be on the disk that is to be measured; by default it is made in the system's folder for
 //! temporary files, which may be in memory.
+#![allow(clippy::print_stderr, reason = "it reports its measurements there")]
 
 use std::error::Error;
 use std::sync::Arc;

@@ -3,7 +3,7 @@
 //! `cargo run --example stack` finds that the server loses acknowledged operations, and exits with 1.
 //! With `STACK_SYNC=1` the server saves before it responds, and the test passes.
 
-#![allow(clippy::print_stdout)]
+#![allow(clippy::print_stdout, clippy::print_stderr)]
 
 use std::process::ExitCode;
 

@@ -1,6 +1,6 @@
 //! Real namespaces, sockets and processes. Each case runs in a process of its own; as root, also as an ordinary user.
 
-#![allow(clippy::unwrap_used, clippy::print_stdout, reason = "tests, and their runner")]
+#![allow(clippy::unwrap_used, clippy::print_stdout, clippy::print_stderr, reason = "tests, and their runner")]
 
 #[cfg(target_os = "linux")]
 mod links;

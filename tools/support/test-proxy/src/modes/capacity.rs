@@ -1,4 +1,5 @@
 //! Rate limits and billing.
+#![expect(clippy::print_stderr, reason = "the bill goes there")]
 
 use std::collections::HashMap;
 use std::hash::Hash;
