@@ -84,10 +84,13 @@
 //! `replay`, `shrink` and `check` work too; `audit` and `watch` do not. Any `growler` can list, compare, export and report
 //! such runs.
 //!
-//! # The other crates
+//! # What stays compatible
 //!
-//! `growler-checker` checks histories that you recorded yourself, also against nondeterministic models, and
-//! `growler-results` reads run directories.
+//! The interface is [`Test`], [`Outcome`], [`Error`], [`Verdict`], [`Client`], [`ClientError`], [`Node`], [`Request`],
+//! [`Response`], [`Model`], [`Value`] and [`json!`]. Of [`Results`], rely only on the JSON that it serializes to.
+//!
+//! To check a history that you recorded yourself, follow the example on the front page of `growler-checker`. All other items
+//! of growler's crates are internal, and may change in any release.
 
 #![warn(missing_docs)]
 
