@@ -152,8 +152,8 @@ impl StoreCommand {
         Ok((store, roster))
     }
 
-    /// Whether `--nodes` defaults to 1, as it does with `--deviations`. Not with `--zones`, nor for the data of an
-    /// earlier release, which does not record its number of nodes.
+    /// Whether `--nodes` defaults to 1, as it does with `--deviations`. Not with `--zones`, nor for data without a
+    /// manifest, which does not record its number of nodes.
     fn is_alone(&self) -> bool {
         !self.deviations.is_empty()
             && self.zones.is_none()
@@ -171,7 +171,7 @@ impl StoreCommand {
     ) -> anyhow::Result<()> {
         // Check this before the secret is replaced, which a running store still needs.
         ensure!(!control::is_served(data), "another store is running in {}", data.display());
-        // On an earlier release's data, cells and regions would hide the existing tables, and zones would be ignored.
+        // On data without a manifest, cells and regions would hide the existing tables, and zones would be ignored.
         ensure!(
             !Manifest::is_missing(data) || self.zones.or(self.cells).or(self.regions).is_none(),
             "the store in {} was created without --zones, --cells and --regions",
@@ -180,7 +180,7 @@ impl StoreCommand {
         if has_started {
             report_lost_data(data, roster);
         } else {
-            // Write the manifest now, so that an interrupted first start does not look like the data of an earlier release.
+            // Write the manifest now, so that an interrupted first start leaves no data without one.
             Manifest::new(chosen, roster.to_vec(), false).write(data)?;
         }
         migrate_nodes(data, roster)

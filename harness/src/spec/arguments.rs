@@ -171,14 +171,14 @@ impl Arguments {
             }
             None => bail!("the run's test.json records no command"),
         };
-        // Earlier releases read every comma in a duration as a decimal sign.
+        // In a recorded duration, a comma is a decimal sign.
         for (name, value) in &mut arguments.0 {
             let kinds = TestOptions::definition(name).and_then(Arg::get_value_names).unwrap_or_default();
             if kinds.iter().any(|kind| matches!(kind.as_str(), "TIME" | "OBJECTIVE")) {
                 *value = value.as_deref().map(stored_time);
             }
         }
-        // Pass recorded values that differ from today's defaults, since the release that recorded the run may have had others.
+        // Pass recorded values that differ from our defaults, since the run may have had other defaults.
         for (name, option) in TestOptions::definitions() {
             let has_default = !option.get_default_values().is_empty();
             if let Some(value) = changed(&test.options, name).filter(|_| has_default && !arguments.has(name))

@@ -42,7 +42,7 @@ pub(crate) struct Bounds {
 pub(super) const NEEDS_SERVING_NODES: &str =
     "--min-availability needs nodes that each serve clients; use --slo with `availability` instead";
 
-/// Whether a recorded run had `--ordered-writes`. None for the releases before that option.
+/// Whether a recorded run had `--ordered-writes`. None if the option is absent from its record.
 pub(super) fn recorded_ordered_writes(test: &TestFile) -> Option<bool> {
     test.options.get(ORDERED_WRITES)?.as_bool()
 }

@@ -49,7 +49,7 @@ impl What {
         }
     }
 
-    /// The glossary's term for the entries. Three catalogues were released under other names.
+    /// The glossary's term for the entries. Three catalogues have other names on the command line.
     fn term(self) -> String {
         match self {
             Self::Recipes => "plans".to_owned(),

@@ -242,7 +242,7 @@ impl Target {
         let topology =
             Topology { zones: count("zones"), cells: count("cells"), regions: count("regions"), spares };
         let nodes = count("nodes").unwrap_or(test.nodes.len());
-        // Older runs stored only the settings that were given, so fill in the defaults.
+        // A run may have stored only the settings that were given, so fill in the defaults.
         let settings = complete_settings(style, nodes, &given).unwrap_or(given);
         Self::Bundled(Store { style, nodes, topology, archive: None, settings, bugs: Vec::new() })
     }

@@ -42,7 +42,7 @@ pub struct Gate {
     pub update: bool,
     /// Whether the update was written to the baseline file.
     pub written: bool,
-    /// True if a release before 0.1.3 recorded the baseline, and otherwise absent.
+    /// True if a workload in the baseline has no `planner`, and otherwise absent.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub is_older: bool,
     /// Whether the baseline had results of the workload.
@@ -132,7 +132,7 @@ impl Gate {
         // A skipped case or a step without a result may hide any defect, which a random case could then hit.
         let is_clean =
             self.record.skip.is_empty() && !self.record.has_violation() && !self.record.lacks_result();
-        // Revision 1 accepted responses that are violations now.
+        // Revision 1 accepts some responses that are violations.
         let is_current = self.record.rules_revision() > 1;
         self.sweep > 0 && is_clean && is_current && self.unselected == 0 && !self.update
     }
@@ -265,7 +265,7 @@ impl Gate {
         let missing = recorded.difference(&observed.recorded).filter(|id| !withheld.contains(id)).cloned();
         let (mut unsupported, undecided): (Vec<_>, _) =
             missing.partition(|id| observed.unsupported.contains(id));
-        // Revision 1 recorded the cases of a missing operation as failures.
+        // A baseline of revision 1 lists the cases of a missing operation as failures.
         unsupported.retain(|id| !self.update || !self.record.failures.contains_key(id));
         let compares_nothing = !recorded.is_empty() && recorded.iter().all(|id| withheld.contains(id));
         let is_outdated = self.record.rules_revision() < RULES_REVISION;

@@ -30,8 +30,7 @@ pub(super) const CHECK_OF_CASES: &str = "api";
 #[serde(default)]
 #[non_exhaustive]
 pub struct Record {
-    /// How the faults of the recording run were scheduled. Later runs use the same planner by default. Absent in files of earlier
-    /// releases.
+    /// How the faults of the recording run were scheduled. Later runs use the same planner by default. May be absent.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub planner: Option<Planner>,
     /// The names of the anomalies that belong to no case.

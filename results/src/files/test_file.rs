@@ -102,8 +102,7 @@ pub struct TestFile {
     /// The workload's part of the `--baseline` file. Absent without a baseline.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub baseline: Option<Gate>,
-    /// Whether the nodes' logs may hold a secret, as those of releases that did not redact them can. A rebuilt report then does
-    /// not quote them. Absent in files of earlier releases.
+    /// Whether the nodes' logs may hold a secret. A rebuilt report then does not quote them. May be absent.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub logs_may_hold_secrets: Option<bool>,
 }

@@ -32,8 +32,7 @@ pub struct RunEnd {
     pub interrupted: Option<String>,
     /// Defects of growler outside the checks, as sentences.
     pub internal: Vec<String>,
-    /// Pairs of a verdict and its explanation, taken from the results of an older release that recorded no `end`. Otherwise
-    /// absent.
+    /// Pairs of a verdict and its explanation, taken from the results of a run that has no `end`. Otherwise absent.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub told: Vec<(Verdict, String)>,
 }

@@ -151,7 +151,7 @@ def compare(workload: str, directory: Path, options: argparse.Namespace) -> bool
     tile = recorded_tile(seed) if workload in REGISTERS else simulated_tile(workload)
     flags = ["--memory-limit", options.memory_limit] if options.memory_limit else []
 
-    # Earlier builds cannot read a bank's epochs.
+    # The other build may be unable to read a bank's epochs.
     if workload == "bank":
         built = build(seed, tile, run, options.operations, plants=True)
         return verdict_and_report("new", options.growler, run, built, flags).mb <= MB_MAX

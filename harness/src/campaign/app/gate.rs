@@ -133,7 +133,7 @@ impl Gate {
         self.known.values().any(|tests| tests.is_empty() || self.is_listed(name, tests))
     }
 
-    /// A name without suites comes from an older baseline, unless it is the full name of another test.
+    /// A baseline may list a test without its suites. That name counts unless it is the full name of another test.
     pub(super) fn is_listed(&self, name: &TestName, listed: &BTreeSet<String>) -> bool {
         listed.contains(&name.full)
             || (listed.contains(&name.short) && !self.full_names.contains(&name.short))

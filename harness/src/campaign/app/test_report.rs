@@ -17,7 +17,7 @@ pub(super) enum Test {
 pub(super) struct TestName {
     /// With the enclosing suites that `short` does not mention.
     pub(super) full: String,
-    /// The class and the name. Baselines of release 7381558 have only these.
+    /// The class and the name. A baseline may list only these.
     pub(super) short: String,
 }
 

@@ -77,7 +77,7 @@ impl Reports {
         };
         let page = self.summary.audit_page(audit, runs).map_err(|error| error.to_string());
         self.write(&self.folder.path().join("audit.json"), json_file(&Versioned::new(audit)));
-        // Releases called the page audit.html, and programs link to it.
+        // The manual promises audit.html too, and programs link to it.
         for path in [self.folder.index_html(), self.folder.path().join("audit.html")] {
             self.write(&path, page.clone());
         }

@@ -167,7 +167,7 @@ fn unchecked(run: &Run, verdict: Verdict, why: String) -> Revision {
 /// A note, if the check had another data model or consistency model than the run.
 fn other_model(recorded: &Results, results: &Results) -> Option<String> {
     let pairs = [(&recorded.model, &results.model), (&recorded.promise, &results.promise)];
-    // Early releases recorded neither.
+    // Stored results may lack both.
     let (before, now) = pairs.into_iter().find(|(before, now)| !before.is_empty() && before != now)?;
     Some(format!("checked as {now}, not as {before}"))
 }

@@ -50,7 +50,7 @@ impl Manifest {
         Topology { zones: self.zones, cells: self.cells, regions: self.regions, spares: 0 }
     }
 
-    /// Whether a store has run in this directory and left no manifest, as earlier releases do.
+    /// Whether a store has run in this directory and left no manifest.
     pub(super) fn is_missing(data: &Path) -> bool {
         let is_node = |name: &str| name.strip_prefix('n').is_some_and(|number| number.parse::<u32>().is_ok());
         let mut entries = fs::read_dir(data).into_iter().flatten().flatten();
@@ -58,7 +58,7 @@ impl Manifest {
             && entries.any(|entry| entry.file_name().to_str().is_some_and(is_node) && has_data(&entry.path()))
     }
 
-    /// Reads the manifest. `None` for a new directory, one of an earlier release, or one whose nodes were all deleted.
+    /// Reads the manifest. `None` for a new directory, one without a manifest, or one whose nodes were all deleted.
     pub(super) fn read(data: &Path) -> anyhow::Result<Option<Self>> {
         let file = data.join(FILE);
         if !file.exists() {

@@ -10,8 +10,8 @@ use growler_results::test_file::TestFile;
 use super::Target;
 use crate::spec::bounds::recorded_ordered_writes;
 
-/// Whether a recorded run was checked as with `--ordered-writes`. Earlier releases did not record that, and treated
-/// every consistency model as if it were the default.
+/// Whether a recorded run was checked as with `--ordered-writes`. If its record does not say, its consistency model counts
+/// as the default one.
 pub(crate) fn was_assumed(test: &TestFile) -> bool {
     recorded_ordered_writes(test).unwrap_or_else(|| is_implied(&Target::recorded(test), &test.promise))
 }
