@@ -82,7 +82,18 @@ fn written_plans_are_read_whole() {
     for release in releases_with("written-plans") {
         let directory = path(&release, "written-plans");
         for name in names_in(&directory) {
-            let written = json(&directory.join(&name));
+            // Some plans need a cluster file, so the dry run may reject their faults, but only after it has read them.
+            let file = directory.join(&name);
+            let output = growler(&["test", "--dry-run", "--plan"]).arg(&file).output().unwrap();
+            let printed = stdout(&output) + &stderr(&output);
+            assert!([0, 254].contains(&code(output.status)), "{release}/{name}: {printed}");
+            assert!(
+                !printed.contains("not a fault plan") && !printed.contains("is ignored"),
+                "{release}/{name}: {printed}"
+            );
+
+            let text = fs::read_to_string(&file).unwrap();
+            let written: Value = serde_json::from_str(text.trim_start_matches('\u{feff}')).unwrap();
             let plan: StoredPlan = serde_json::from_value(written.clone()).unwrap();
 
             assert!(plan.faults.len() + plan.scenarios.len() > 0, "{release}/{name}");
