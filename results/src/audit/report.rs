@@ -131,11 +131,6 @@ mod tests {
             command: vec!["audit".to_owned()],
             promises: vec![asked("one", Answer::Kept), broken, asked("three", Answer::NotOffered)],
         };
-        let anomalies = |names: &[&str]| names.iter().map(|name| ((*name).to_owned(), 1)).collect();
-        assert!(audit.knows("bank", &anomalies(&["torn-read"])));
-        assert!(!audit.knows("bank", &anomalies(&["torn-read", "lost-write"])));
-        assert!(!audit.knows("bank", &anomalies(&[])));
-        assert!(!audit.knows("set", &anomalies(&["torn-read"])));
         let row = |at: usize| (audit.promises[at].answer.words(), audit.promises[at].grounds());
         assert_eq!(row(0), ("kept", "1\u{202f}234 operations, 56 races, sensitivity 0.98".to_owned()));
         assert_eq!(row(1), ("broken", "torn-read (3)".to_owned()));

@@ -8,5 +8,4 @@ mod check;
 pub mod end;
 pub(super) mod recheck;
 mod results;
-pub mod suite;
 pub(super) mod test;

@@ -97,7 +97,7 @@ fn check_row(suite: &mut SuiteFile, row: usize, folder: &SuiteFolder, given: &Pa
                 revision(&run, &results, recorded.as_deref())
             }
         };
-        // Leave an unchanged run as it was counted. That cannot be recomputed, since an audit does not store its expect-file.
+        // Leave an unchanged run as it was counted. That cannot be recomputed, since an audit counts a run by the others too.
         let Some(revision) = revision else { continue };
 
         let run = &mut suite.rows[row].runs[at];
@@ -169,7 +169,7 @@ fn unchecked(run: &Run, verdict: Verdict, why: String) -> Revision {
 /// A note, if the check had another data model or consistency model than the run.
 fn other_model(recorded: &Results, results: &Results) -> Option<String> {
     let pairs = [(&recorded.model, &results.model), (&recorded.promise, &results.promise)];
-    // Early releases recorded neither.
+    // Stored results may lack both.
     let (before, now) = pairs.into_iter().find(|(before, now)| !before.is_empty() && before != now)?;
     Some(format!("checked as {now}, not as {before}"))
 }
