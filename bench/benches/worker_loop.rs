@@ -12,7 +12,7 @@ use criterion::{Criterion, Throughput, criterion_group, criterion_main};
 use growler::{Load, Mode, RunClock};
 use growler_results::history::Recorder;
 use growler_workloads::dynamodb::{Caps, ClientConfig, ClientFactory, Endpoint, Identity};
-use growler_workloads::workload::{Mode as Reads, Popularity, Sender, Shape, Workload};
+use growler_workloads::workload::{Deadline, Mode as Reads, Popularity, Sender, Shape, Workload};
 use http_body_util::Full;
 use hyper::body::Bytes;
 use hyper::service::service_fn;
@@ -74,9 +74,11 @@ async fn recorded(server: SocketAddr, operations: u64) -> Duration {
         convergence: Duration::ZERO,
         distrusts_images: false,
         clocks_jump: false,
+        catch_up: Deadline::bound(Duration::ZERO),
+        ..Shape::default()
     };
     let workload: Arc<dyn Workload> = Arc::from(growler_workloads::create("register", &shape).unwrap());
-    let generator = workload.generator();
+    let generator = workload.generator(&shape);
     let nodes = vec!["n1".to_owned()];
     let load = Arc::new(Load::new(generator, recorder.clone(), clock, nodes, CONNECTIONS, None, watched));
     let began = Instant::now();

@@ -22,8 +22,8 @@ use std::time::Duration;
 use growler_results::test_file::command_line;
 use growler_workloads::dynamodb::Client;
 use growler_workloads::probe::Canary;
+use growler_workloads::set_up::error::SetUpError;
 use growler_workloads::tables::{self, Backup, Left, Tables};
-use growler_workloads::workload::SetUpError;
 use jiff::{SignedDuration, Timestamp};
 
 const PREFIX: &str = "growler-";
@@ -87,7 +87,7 @@ impl Scope<'_> {
         let canary = Canary::new(&Tables { prefix: prefix.to_owned(), existing });
         if self.table.is_some() {
             // This creates nothing: it finds the table's key schema.
-            canary.set_up(self.client).await.map_err(|e| e.to_string())?;
+            canary.create_table(self.client).await.map_err(|e| e.to_string())?;
         }
         canary.last_mark(self.client).await.map_err(|failure| failure.to_string())
     }

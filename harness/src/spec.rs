@@ -43,7 +43,7 @@ use growler_nemesis::scenario::step::Scenario;
 use growler_nemesis::{Plan, PlanRequest, Recipe};
 use growler_results::baseline::Gate;
 use growler_workloads::case_plan::{CasePlan, Extent};
-use growler_workloads::workload::Description;
+use growler_workloads::descriptor::Descriptor;
 
 use crate::clock::nanoseconds;
 use crate::linked::Linked;
@@ -85,7 +85,7 @@ pub(crate) struct TestSpec {
     /// The system under test.
     pub(crate) target: Target,
     /// The workload that the clients run.
-    pub(crate) workload: &'static Description,
+    pub(crate) workload: &'static Descriptor,
     /// The user's own client. `None` means growler's DynamoDB client.
     pub(crate) client: Option<UserClient>,
     /// The model of the custom workload, once its programs have started.

@@ -9,11 +9,12 @@
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use growler_checker::promise::Terms;
-use growler_workloads::descriptor::Unrecorded;
+use growler_workloads::descriptor::Descriptor;
 use growler_workloads::dynamodb::Client;
+use growler_workloads::set_up::error::SetUpError;
 use growler_workloads::tables::{TABLE_WAIT, Tables, Tracker};
-use growler_workloads::workload::{Description, Mode, Options, Popularity, SetUpError, Shape, Workload};
+use growler_workloads::workload::Unrecorded;
+use growler_workloads::workload::{Mode, Shape, Workload};
 use tokio::time::timeout;
 
 use crate::clean::{self, table_prefix};
@@ -33,7 +34,7 @@ const GRACE: Duration = Duration::from_secs(10);
 
 /// One workload, and whether it can be run.
 pub(crate) struct Offer {
-    pub(crate) workload: &'static Description,
+    pub(crate) workload: &'static Descriptor,
     /// A sentence for each optional feature that the endpoint lacks, or why the workload cannot run.
     pub(crate) answer: Result<Vec<String>, SetUpError>,
     /// What could not be removed again, as a sentence.
@@ -59,11 +60,9 @@ pub(crate) async fn survey(
 ) -> Survey {
     let now = jiff::Timestamp::now().strftime("%Y%m%dT%H%M%S%3fZ").to_string();
     let tables = Tables { prefix: table_prefix(Path::new(&now)), existing: existing.map(str::to_owned) };
-    let mut options = Options::default();
-    options.ttl_wait = TTL_WAIT;
-    options.is_remote = Endpoints::parse(&[endpoint.to_owned()]).is_ok_and(|parsed| parsed.is_remote());
+    let is_remote = Endpoints::parse(&[endpoint.to_owned()]).is_ok_and(|parsed| parsed.is_remote());
     let (began, limit) =
-        (Instant::now(), limit.unwrap_or(if options.is_remote { REMOTE_LIMIT } else { LOCAL_LIMIT }));
+        (Instant::now(), limit.unwrap_or(if is_remote { REMOTE_LIMIT } else { LOCAL_LIMIT }));
     let command = clean::command(&[endpoint.to_owned()], existing, &tables.prefix);
     let mut survey = Survey::default();
     for workload in growler_workloads::workloads().iter().filter(|workload| !workload.is_opt_in()) {
@@ -74,8 +73,7 @@ pub(crate) async fn survey(
         if interrupt.requested() || gone {
             break;
         }
-        let Ok(made) = growler_workloads::create_with(workload.name, &shape(workload, &tables), &options)
-        else {
+        let Some(made) = workload.create(&shape(workload, &tables, is_remote)) else {
             continue;
         };
         let time_left = limit.saturating_sub(began.elapsed());
@@ -116,7 +114,8 @@ async fn try_out(
     let began = Instant::now();
     let trial = async {
         workload.set_up(client).await?;
-        workload.probe(client, &Unrecorded).await
+        let notes = workload.probe(client, &Unrecorded).await?;
+        Ok(notes.iter().map(ToString::to_string).collect())
     };
     let answer = timeout(limit, trial).await.ok();
     let grace = limit.saturating_sub(began.elapsed()).saturating_add(GRACE);
@@ -128,18 +127,16 @@ async fn try_out(
 }
 
 /// The smallest load.
-fn shape(workload: &Description, tables: &Tables) -> Shape {
+fn shape(workload: &Descriptor, tables: &Tables, is_remote: bool) -> Shape {
     Shape {
         keys: 2,
-        popularity: Popularity::Uniform,
         ops_per_key: 1,
         concurrency: 1,
-        seed: 1,
         tables: tables.clone(),
         mode: workload.promises.first().map_or(Mode::Strong, |promise| Mode::of(promise)),
-        terms: Terms::default(),
         convergence: Duration::ZERO,
-        distrusts_images: false,
-        clocks_jump: false,
+        ttl_wait: TTL_WAIT,
+        is_remote,
+        ..Shape::default()
     }
 }

@@ -11,11 +11,10 @@ use std::time::Duration;
 use growler_checker::history::{CONDITION_FAILED, Event, EventType, History, Number, Process};
 use growler_checker::promise::Terms;
 use growler_checker::verdict::{Budget, Check, Validity};
+use growler_workloads::descriptor::Descriptor;
 use growler_workloads::external::ExternalWorkload;
 use growler_workloads::tables::Tables;
-use growler_workloads::workload::{
-    Context, Description, Generator, Invocation, Mode, Next, Options, Popularity, Shape,
-};
+use growler_workloads::workload::{Context, Deadline, Generator, Invocation, Mode, Next, Popularity, Shape};
 use server::{Response, Server};
 
 const INDETERMINATE_WRITES: usize = 2_000;
@@ -66,7 +65,7 @@ fn is_write(op: &Invocation) -> bool {
 }
 
 impl Simulation {
-    fn new(workload: &Description, is_external: bool, seed: u64) -> Self {
+    fn new(workload: &Descriptor, is_external: bool, seed: u64) -> Self {
         let promise = workload.promises.iter().find(|promise| **promise == "dynamodb-region");
         let promise = promise.unwrap_or(&workload.promises[0]);
         let shape = Shape {
@@ -81,15 +80,15 @@ impl Simulation {
             convergence: Duration::from_secs(3),
             distrusts_images: true,
             clocks_jump: false,
+            catch_up: Deadline::bound(Duration::from_secs(3)),
+            ..Shape::default()
         };
         let (generator, checks) = if is_external {
             let workload = ExternalWorkload::new(workload.name, &shape).unwrap();
-            (workload.generator(), workload.checks(promise))
+            (workload.generator(&[]), workload.checks(promise))
         } else {
-            let mut options = Options::default();
-            options.regions = REGIONS.map(str::to_owned).into();
-            let workload = growler_workloads::create_with(workload.name, &shape, &options).unwrap();
-            (workload.generator(), workload.checks(promise))
+            let shape = Shape { regions: REGIONS.map(str::to_owned).into(), ..shape };
+            (workload.create(&shape).unwrap().generator(&shape), workload.checks(&shape, promise))
         };
 
         let server = Server::new(workload.name, workload.model);
@@ -206,7 +205,7 @@ fn completion(invocation: Event, response: Option<&Response>) -> Event {
 }
 
 /// Of the visible losses after so many indeterminate writes, how many were found and how many were missed.
-fn found_and_missed(workload: &Description, is_external: bool, indeterminate: usize) -> (u64, u64) {
+fn found_and_missed(workload: &Descriptor, is_external: bool, indeterminate: usize) -> (u64, u64) {
     let (mut found, mut missed) = (0, 0);
     for seed in 0..TRIALS {
         let mut simulation = Simulation::new(workload, is_external, seed);

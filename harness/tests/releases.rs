@@ -6,7 +6,6 @@ mod application;
 mod archive;
 mod baselines;
 mod data;
-mod deprecated;
 mod faults;
 mod interface;
 mod migration;

@@ -12,7 +12,9 @@ use growler_checker::history::{Event, EventType, History, Names, Process};
 use growler_checker::{Options, evaluate};
 use growler_workloads::dynamodb::{ClientConfig, ClientFactory, Endpoint, Identity};
 use growler_workloads::tables::Tables;
-use growler_workloads::workload::{Completion, Context, Invocation, Journal, Mode, Next, Popularity, Shape};
+use growler_workloads::workload::{
+    Completion, Context, Deadline, Invocation, Journal, Mode, Next, Popularity, Shape,
+};
 use parking_lot::Mutex;
 
 /// The lines of a history.
@@ -97,12 +99,14 @@ async fn main() -> Result<(), Box<dyn Error>> {
         convergence: timeout,
         distrusts_images: false,
         clocks_jump: false,
+        catch_up: Deadline::bound(timeout),
+        ..Shape::default()
     };
     let (mut workload, lines) = (growler_workloads::create("api", &shape)?, Lines::default());
     workload.set_up(&client).await?;
     workload.probe(&client, &lines).await?;
 
-    let (mut generator, mut online) = (workload.generator(), Duration::ZERO);
+    let (mut generator, mut online) = (workload.generator(&shape), Duration::ZERO);
     let (began, before, load) = (Instant::now(), cpu(server)?, Duration::from_secs(seconds.parse()?));
     loop {
         let context = Context { time: began.elapsed(), client: 0, nodes: 1 };
@@ -115,7 +119,7 @@ async fn main() -> Result<(), Box<dyn Error>> {
             Next::Op(op) => {
                 generator.update(&lines.invoke(&op));
                 let completion =
-                    lines.complete(workload.invoke(&client, &op).await).ok_or("no invocation")?;
+                    lines.complete(workload.perform(&client, &op).await).ok_or("no invocation")?;
                 timed(&mut online, || generator.update(&completion));
             }
         }

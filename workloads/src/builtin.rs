@@ -25,10 +25,10 @@ mod stream;
 mod ttl;
 mod unique_ids;
 
-use crate::descriptor::{Descriptor, ExternalOnly};
+use crate::descriptor::Descriptor;
 
 /// Every workload with a binding to DynamoDB, in the order in which they are listed.
-pub const WORKLOADS: &[&Descriptor] = &[
+pub(crate) const WORKLOADS: &[&Descriptor] = &[
     &register::REGISTER,
     &register::CAS_REGISTER,
     &items::UPSERT,
@@ -58,6 +58,6 @@ pub const WORKLOADS: &[&Descriptor] = &[
     &api::API_CONCURRENT,
 ];
 
-/// The workloads that only an external client can serve, in the order in which they are listed.
-pub(crate) const EXTERNAL_ONLY: &[&ExternalOnly] =
+/// The workloads that only an external client can serve.
+pub(crate) const EXTERNAL_ONLY: &[&Descriptor] =
     &[&leased_mutex::MUTEX, &queue::QUEUE, &queue::UNORDERED_QUEUE, &log::LOG, &unique_ids::UNIQUE_IDS];

@@ -1,25 +1,26 @@
-//! All that growler knows of a built-in workload, in one [`Descriptor`] beside its code.
+//! All that growler knows of a workload, in one [`Descriptor`] beside its code.
 //!
-//! Its [`Scenario`] and its generators know no protocol. A [`Binding`] sends the operations as DynamoDB's requests, and an
-//! [`External`] as calls to an external client. Each of the two builds a generator for what its protocol can express.
-//! A workload without a binding to DynamoDB is an [`ExternalOnly`].
+//! Its [`Scenario`] and its generators know no protocol. [`DynamoDb`] creates a [`Workload`], which sends the operations as
+//! DynamoDB's requests, and [`External`] maps them to calls of an external client. Each of the two builds a generator for
+//! what its protocol can express.
 
-mod binding;
 pub mod cost;
 pub(crate) mod promised;
 
+use std::ops::RangeInclusive;
+use std::time::Duration;
+
+use growler_checker::history::REPLICA_READ;
 use growler_checker::promise::checks_on_terms;
 use growler_checker::verdict::Check;
+use serde::Serialize;
 
-pub(crate) use crate::audit::Cause;
-pub(crate) use crate::set_up::error::PrepareError;
-use crate::workload::{Description, Generator, Options, Shape};
-pub(crate) use binding::Binding;
-pub use binding::Unrecorded;
-pub(crate) use cost::{Contribution, Cost, Footprint, Load, spending};
+use crate::audit::Cause;
+use crate::workload::{Generator, Shape, Workload};
+use cost::{Contribution, Cost, Footprint, Load};
 use promised::Row;
 
-/// [`Description::needs`] of a workload that creates and deletes a table, and also needs these operations.
+/// [`Descriptor::needs`] of a workload that creates and deletes a table, and also needs these operations.
 macro_rules! table_and {
     ($($operation:literal),* $(,)?) => {
         &["CreateTable", "DescribeTable", "DeleteTable", $($operation),*]
@@ -34,29 +35,152 @@ pub(crate) mod prelude {
     pub(crate) use growler_checker::finding::Note;
     pub(crate) use serde_json::Value;
 
+    pub(crate) use super::cost::{Contribution, Cost, Footprint, Load, spending};
     pub(crate) use super::{
-        Audited, Binding, Cause, Contribution, Cost, Descriptor, External, Footprint, Load, Object,
-        PrepareError, Scenario, TableKind, model_checks, promised, spending, table_and,
+        Audited, Descriptor, DynamoDb, External, Object, Scenario, TableKind, model_checks, promised,
+        table_and,
     };
+    pub(crate) use crate::audit::Cause;
     pub(crate) use crate::dynamodb::{Answer, Client, Failure, Item, Number, Outcome, Pairs};
+    pub(crate) use crate::set_up::error::SetUpError;
     pub(crate) use crate::set_up::retry::Retrier;
     pub(crate) use crate::tables::{ItemKey, Table};
-    pub(crate) use crate::workload::{
-        Completion, Deadline, Description, Generator, Invocation, Journal, Service, SetUpError, Shape,
-    };
+    pub(crate) use crate::workload::{Completion, Generator, Invocation, Journal, Service, Shape, Workload};
 }
 
-/// A built-in workload.
+/// A workload: a built-in one, or the user's own. Its JSON is what `growler list workloads` shows.
+#[derive(Debug, Clone, Copy, Serialize)]
 pub struct Descriptor {
-    /// What `growler list workloads` shows.
-    pub description: Description,
-    pub(crate) scenario: Scenario,
+    /// Its name on the command line.
+    pub name: &'static str,
+    /// One sentence for people.
+    pub about: &'static str,
+    /// Replication modes of the bundled store that can run it.
+    pub stores: &'static [&'static str],
+    /// The model in `growler list models` that its history follows.
+    pub model: &'static str,
+    /// Promises it can be checked against.
+    pub promises: &'static [&'static str],
+    /// The operations that the system must offer: DynamoDB's, or an external client's functions.
+    pub needs: &'static [&'static str],
+    /// Whether some of its reads may be late whatever the promise: those of an index.
+    pub lags: bool,
+    /// How its history is judged.
+    #[serde(skip)]
+    pub scenario: Scenario,
+    /// Its binding to DynamoDB's protocol. Audits, IAM policies and cost estimates know no workload without one.
+    #[serde(skip)]
+    pub dynamodb: Option<DynamoDb>,
+    /// Its binding to the protocol of external clients.
+    #[serde(skip)]
+    pub external: Option<External>,
+}
+
+impl Descriptor {
+    /// The base of a descriptor that lacks some parts. It has no binding, and no checks.
+    pub const EMPTY: Self = Self {
+        name: "",
+        about: "",
+        stores: &[],
+        model: "",
+        promises: &[],
+        needs: &[],
+        lags: false,
+        scenario: Scenario { functions: &[], races: true, checks: |_, _, _| Vec::new() },
+        dynamodb: None,
+        external: None,
+    };
+
+    /// The workload for one run with growler's own client. None if it has no binding to DynamoDB.
+    #[must_use]
+    pub fn create(&self, shape: &Shape) -> Option<Box<dyn Workload>> {
+        self.dynamodb.map(|binding| (binding.create)(shape))
+    }
+
+    /// The checks of a history against `promise`. None if it is not among [`Self::promises`].
+    #[must_use]
+    pub fn checks(&self, shape: &Shape, promise: &str) -> Vec<Box<dyn Check>> {
+        if !self.promises.contains(&promise) {
+            return Vec::new();
+        }
+        (self.scenario.checks)(self, shape, promise)
+    }
+
+    /// The functions that must be `ok` at least once for a run of `workload` to mean anything.
+    #[must_use]
+    pub fn functions(&self, workload: &dyn Workload) -> Vec<&'static str> {
+        let replica_read = workload.reads_replicas().then_some(REPLICA_READ);
+        self.scenario.functions.iter().copied().chain(replica_read).collect()
+    }
+
+    /// Its tables, if it has a binding to DynamoDB.
+    #[must_use]
+    pub fn tables(&self) -> Option<TableKind> {
+        self.dynamodb.map(|binding| binding.tables)
+    }
+
+    /// How many regions it runs in. None if it uses one region and no replicas.
+    #[must_use]
+    pub fn regions(&self) -> Option<RangeInclusive<usize>> {
+        use TableKind::{
+            Expiring, Generated, Global, Indexed, Neighbours, Plain, Restored, Streamed, StrongGlobal,
+        };
+        match self.tables()? {
+            Global => Some(2..=usize::MAX),
+            StrongGlobal => Some(3..=3),
+            Plain { .. } | Generated { .. } | Indexed | Streamed | Expiring | Neighbours | Restored => None,
+        }
+    }
+
+    /// Whether the bundled store needs an archive for it.
+    #[must_use]
+    pub fn needs_archive(&self) -> bool {
+        self.tables() == Some(TableKind::Restored)
+    }
+
+    /// Whether a remote endpoint gets it only on request, because it creates replicas or backups.
+    #[must_use]
+    pub fn is_opt_in(&self) -> bool {
+        self.regions().is_some() || self.needs_archive()
+    }
+
+    /// The shortest load that can decide anything. A restore needs writes before and after the tolerated window.
+    #[must_use]
+    pub fn min_duration(&self, restore_tolerance: Duration) -> Duration {
+        if self.needs_archive() {
+            restore_tolerance.saturating_mul(2).saturating_add(Duration::from_secs(4))
+        } else {
+            Duration::ZERO
+        }
+    }
+}
+
+/// How a workload's history is judged, whatever the protocol.
+#[derive(Debug, Clone, Copy)]
+pub struct Scenario {
+    /// The functions that must succeed at least once.
+    pub(crate) functions: &'static [&'static str],
+    /// Whether its clients write to the same items at the same time on purpose.
+    pub races: bool,
+    pub(crate) checks: Checks,
+}
+
+/// The checks of a history of a workload against a promise.
+type Checks = fn(&Descriptor, &Shape, &str) -> Vec<Box<dyn Check>>;
+
+/// The checks of the workload's data model.
+pub(crate) fn model_checks(descriptor: &Descriptor, shape: &Shape, promise: &str) -> Vec<Box<dyn Check>> {
+    checks_on_terms(descriptor.model, promise, &shape.terms).unwrap_or_default()
+}
+
+/// A workload's binding to DynamoDB's protocol.
+#[derive(Debug, Clone, Copy)]
+pub struct DynamoDb {
+    pub(crate) create: fn(&Shape) -> Box<dyn Workload>,
     /// What each target promises. The first row that applies decides, and each target needs one that always does.
     pub(crate) promised: &'static [Row],
-    pub(crate) dynamodb: fn(&Shape, &Options) -> Box<dyn Binding>,
-    /// The tables of its DynamoDB binding.
-    pub tables: TableKind,
-    /// The IAM actions that do not follow from [`Description::needs`]: those of optional requests and of transaction parts.
+    pub(crate) tables: TableKind,
+    /// The IAM actions that do not follow from [`Descriptor::needs`]: those of optional requests and of transaction parts.
     pub(crate) actions: &'static [&'static str],
     /// What it is expected to spend on DynamoDB.
     pub cost: fn(&Load) -> Cost,
@@ -65,45 +189,6 @@ pub struct Descriptor {
     /// What each operation in its history takes.
     pub footprint: Footprint,
     pub(crate) audit: Option<Audited>,
-    pub(crate) external: Option<External>,
-}
-
-impl Descriptor {
-    pub(crate) fn name(&self) -> &'static str {
-        self.description.name
-    }
-}
-
-/// The checks of a history of a workload against a promise.
-pub(crate) type Checks = fn(&Description, &Shape, &str) -> Vec<Box<dyn Check>>;
-
-/// How a workload's history is judged, whatever the protocol.
-pub(crate) struct Scenario {
-    /// The functions that must succeed at least once.
-    pub(crate) functions: &'static [&'static str],
-    /// Whether its clients write to the same items at the same time on purpose.
-    pub(crate) races: bool,
-    pub(crate) checks: Checks,
-}
-
-impl Scenario {
-    /// The checks against `promise`. None if `description` does not list it.
-    pub(crate) fn checks(
-        &self,
-        description: &Description,
-        shape: &Shape,
-        promise: &str,
-    ) -> Vec<Box<dyn Check>> {
-        if !description.promises.contains(&promise) {
-            return Vec::new();
-        }
-        (self.checks)(description, shape, promise)
-    }
-}
-
-/// The checks of the workload's data model.
-pub(crate) fn model_checks(description: &Description, shape: &Shape, promise: &str) -> Vec<Box<dyn Check>> {
-    checks_on_terms(description.model, promise, &shape.terms).unwrap_or_default()
 }
 
 /// The tables that a workload needs. They decide its regions, its archive and whether `watch` can run it.
@@ -135,7 +220,24 @@ pub enum TableKind {
     },
 }
 
+impl TableKind {
+    /// Names what lags behind the writes to such a table, and must catch up during the final reads. `None` if nothing does.
+    #[must_use]
+    pub fn lagging_part(self) -> Option<&'static str> {
+        match self {
+            Self::Streamed => Some("the stream"),
+            Self::Global => Some("the regions"),
+            Self::Indexed => Some("global indexes"),
+            Self::Generated { has_indexes } => has_indexes.then_some("remaining cases, indexes or streams"),
+            Self::Plain { .. } | Self::Expiring | Self::Neighbours | Self::StrongGlobal | Self::Restored => {
+                None
+            }
+        }
+    }
+}
+
 /// The guarantee of DynamoDB that a workload tests in an audit. The fields are those of [`crate::audit::Guarantee`].
+#[derive(Debug, Clone, Copy)]
 pub(crate) struct Audited {
     /// Its row in the report, from 0. A new one takes the next number.
     pub(crate) position: usize,
@@ -153,7 +255,8 @@ impl Audited {
 }
 
 /// A workload's binding to the protocol of external clients (`docs/guides/other-systems.md#external-clients`).
-pub(crate) struct External {
+#[derive(Debug, Clone, Copy)]
+pub struct External {
     /// Its place in [`crate::external::workloads`].
     pub(crate) position: usize,
     pub(crate) object: Object,
@@ -164,17 +267,8 @@ pub(crate) struct External {
     pub(crate) generator: fn(&Shape) -> Box<dyn Generator>,
 }
 
-/// A built-in workload that only an external client can serve. Audits, IAM policies and cost estimates do not know it.
-pub(crate) struct ExternalOnly {
-    /// It has no `stores`, its `needs` are functions of the protocol, and the first of its `promises` is the default.
-    pub(crate) description: Description,
-    pub(crate) scenario: Scenario,
-    pub(crate) object: Object,
-    pub(crate) generator: fn(&Shape) -> Box<dyn Generator>,
-}
-
 /// The kinds of object that the protocol of external clients has functions for.
-#[derive(Clone, Copy)]
+#[derive(Debug, Clone, Copy)]
 pub(crate) enum Object {
     Register,
     Set,

@@ -12,12 +12,12 @@
 //! `deviation/rule.rs`, `deviation/proxy.rs`.
 
 mod catalogue;
-mod compat;
 mod context;
 mod effect;
 mod expression;
 mod items;
 mod journal;
+mod literal_shapes;
 mod names;
 mod node;
 mod pagination;

@@ -4,7 +4,6 @@
 //! Nothing here does I/O. An [`ExternalWorkload`] turns an operation into a [`Call`] of the [`protocol`], and the
 //! client's [`Reply`] into a completion.
 
-pub mod optional;
 mod portable;
 pub mod protocol;
 
@@ -15,14 +14,16 @@ use growler_checker::history::{CONDITION_FAILED, EventType, FINAL};
 use growler_checker::verdict::Check;
 use serde_json::{Value, json};
 
-use crate::builtin::bank::{self, OPEN, OpenedAccounts};
+use crate::builtin::bank::{OPEN, OpenedAccounts};
 use crate::builtin::{EXTERNAL_ONLY, WORKLOADS};
-use crate::descriptor::{Descriptor, External, Object, Scenario};
-use crate::registry::{UnknownWorkload, descriptor};
-use crate::workload::{Completion, Description, Generator, Invocation, Mode, Service, Shape};
-use optional::DELETE;
+use crate::descriptor::{Descriptor, External, Object};
+use crate::registry::UnknownWorkload;
+use crate::workload::{Completion, Generator, Invocation, Mode, Service, Shape};
 use portable::Portable;
 use protocol::{Call, Reply, Returns};
+
+/// The function that removes a register, which a client may leave out. The history records it as a write of null.
+pub const DELETE: &str = "delete";
 
 /// The characters of a client's error that the history keeps.
 const LONGEST_ERROR: usize = 1000;
@@ -33,29 +34,26 @@ const LONGEST_NAME: usize = 48;
 /// The workloads that an external client can serve. `needs` are functions of the protocol, and the first of `promises`
 /// is the default.
 #[must_use]
-pub fn workloads() -> &'static [Description] {
-    static ALL: LazyLock<Vec<Description>> = LazyLock::new(|| {
-        let mut bound: Vec<_> =
-            WORKLOADS.iter().filter_map(|one| Some((one, one.external.as_ref()?))).collect();
-        bound.index_sort_by_key(|(_, binding)| binding.position);
-        let bound = bound.into_iter().map(|(workload, binding)| describe(workload, binding));
-        bound.chain(EXTERNAL_ONLY.iter().map(|workload| workload.description.clone())).collect()
-    });
+pub fn workloads() -> &'static [Descriptor] {
+    static ALL: LazyLock<Vec<Descriptor>> =
+        LazyLock::new(|| {
+            let all = WORKLOADS.iter().chain(EXTERNAL_ONLY);
+            let mut bound: Vec<_> = all.filter_map(|workload| Some((workload, workload.external?))).collect();
+            bound.index_sort_by_key(|(_, binding)| binding.position);
+            let external_form = |(workload, External { needs, promises, .. }): (&&Descriptor, _)| {
+                Descriptor { needs, promises, ..**workload }
+            };
+            bound.into_iter().map(external_form).collect()
+        });
     &ALL
-}
-
-fn describe(workload: &Descriptor, binding: &External) -> Description {
-    Description { needs: binding.needs, promises: binding.promises, ..workload.description }
 }
 
 /// A workload whose operations an external client carries out.
 pub struct ExternalWorkload {
-    description: Description,
-    scenario: &'static Scenario,
+    descriptor: &'static Descriptor,
     object: Object,
     generator: fn(&Shape) -> Box<dyn Generator>,
     shape: Shape,
-    promise: Option<String>,
     /// Only a bank has any.
     accounts: OpenedAccounts,
 }
@@ -66,72 +64,39 @@ impl ExternalWorkload {
     /// # Errors
     /// When it is not one of [`workloads`].
     pub fn new(name: &str, shape: &Shape) -> Result<Self, UnknownWorkload> {
-        // The protocol has no old images, so more reads make up for them.
-        let shape = Shape { distrusts_images: true, ..shape.clone() };
-        let accounts = OpenedAccounts::new(&shape);
-        if let Some(own) = EXTERNAL_ONLY.iter().copied().find(|own| own.description.name == name) {
-            let (description, scenario) = (own.description.clone(), &own.scenario);
-            return Ok(Self {
-                description,
-                scenario,
-                object: own.object,
-                generator: own.generator,
-                shape,
-                promise: None,
-                accounts,
-            });
-        }
-        let Some(workload @ Descriptor { scenario, external: Some(binding), .. }) = descriptor(name) else {
+        let Some(descriptor @ &Descriptor { external: Some(External { object, generator, .. }), .. }) =
+            workloads().iter().find(|workload| workload.name == name)
+        else {
             return Err(UnknownWorkload { name: name.to_owned() });
         };
-        let External { object, generator, .. } = *binding;
-        Ok(Self {
-            description: describe(workload, binding),
-            scenario,
-            object,
-            generator,
-            shape,
-            promise: None,
-            accounts,
-        })
+        // The protocol has no old images, so more reads make up for them.
+        let shape = Shape { distrusts_images: true, ..shape.clone() };
+        Ok(Self { descriptor, object, generator, accounts: OpenedAccounts::new(&shape), shape })
     }
 
-    /// For a run that is checked against this consistency model, which may change its operations.
+    /// The source of operations for a client that offers these functions. Optional ones widen the load.
     #[must_use]
-    pub fn against(self, promise: &str) -> Self {
-        Self { promise: Some(promise.to_owned()), ..self }
-    }
-
-    /// The source of operations.
-    #[must_use]
-    pub fn generator(&self) -> Box<dyn Generator> {
-        self.generator_for(false)
-    }
-
-    fn generator_for(&self, can_delete: bool) -> Box<dyn Generator> {
-        let generator = match self.object {
-            Object::Accounts => bank::external_generator(&self.shape, self.promise.as_deref()),
-            _ => (self.generator)(&self.shape),
-        };
-        Box::new(Portable::new(generator, self.shape.mode, can_delete))
+    pub fn generator(&self, functions: &[String]) -> Box<dyn Generator> {
+        let can_delete = functions.iter().any(|f| f == DELETE);
+        Box::new(Portable::new((self.generator)(&self.shape), self.shape.mode, can_delete))
     }
 
     /// The checks of a history against `promise`.
     #[must_use]
     pub fn checks(&self, promise: &str) -> Vec<Box<dyn Check>> {
-        self.scenario.checks(&self.description, &self.shape, promise)
+        self.descriptor.checks(&self.shape, promise)
     }
 
-    /// As [`crate::workload::Workload::functions`].
+    /// The functions that must be `ok` at least once for the run to mean anything.
     #[must_use]
     pub fn functions(&self) -> Vec<&str> {
-        self.scenario.functions.to_vec()
+        self.descriptor.scenario.functions.to_vec()
     }
 
-    /// As [`crate::workload::Workload::races`].
+    /// Whether its clients write to the same items at the same time on purpose.
     #[must_use]
     pub fn races(&self) -> bool {
-        self.scenario.races
+        self.descriptor.scenario.races
     }
 
     /// What recovery probes ask for.
@@ -281,7 +246,7 @@ mod tests {
             for promise in description.promises {
                 let shape = Shape { mode: Mode::of(promise), ..shape() };
                 let workload = ExternalWorkload::new(description.name, &shape).unwrap();
-                let mut generator = workload.generator();
+                let mut generator = workload.generator(&[]);
                 let context = Context { time: std::time::Duration::ZERO, client: 0, nodes: 3 };
                 for _ in 0..500 {
                     let Next::Op(op) = generator.next(&context) else { continue };
@@ -296,7 +261,7 @@ mod tests {
     fn only_a_client_that_offers_delete_gets_any() {
         let workload = ExternalWorkload::new("register", &shape()).unwrap();
         for (offered, expected) in [("delete", true), ("cas", false)] {
-            let mut generator = optional::generator_for_client(&workload, &[offered.to_owned()]);
+            let mut generator = workload.generator(&[offered.to_owned()]);
             let delete = generator.witness().unwrap().delete.unwrap();
             assert_eq!(workload.call(&delete).unwrap().function() == "delete", expected);
         }
@@ -313,7 +278,7 @@ mod tests {
         ] {
             let workload =
                 ExternalWorkload::new(name, &Shape { mode: Mode::of(promise), ..shape() }).unwrap();
-            let mut generator = workload.generator();
+            let mut generator = workload.generator(&[]);
             let context = Context { time: std::time::Duration::ZERO, client: 0, nodes: 3 };
             for _ in 0..100 {
                 let Next::Op(op) = generator.next_write(&context) else { panic!("{name}") };

@@ -4,24 +4,11 @@
 //! use std::time::Duration;
 //!
 //! use growler_workloads::external::ExternalWorkload;
-//! use growler_workloads::tables::Tables;
-//! use growler_workloads::workload::{Context, Mode, Next, Popularity, Shape};
+//! use growler_workloads::workload::{Context, Next, Shape};
 //!
-//! let shape = Shape {
-//!     keys: 4,
-//!     popularity: Popularity::Uniform,
-//!     ops_per_key: 100,
-//!     concurrency: 1,
-//!     seed: 7,
-//!     tables: Tables::own("example-"),
-//!     mode: Mode::Strong,
-//!     terms: Default::default(),
-//!     convergence: Duration::ZERO,
-//!     distrusts_images: false,
-//!     clocks_jump: false,
-//! };
+//! let shape = Shape { seed: 7, ..Shape::default() };
 //! let counter = ExternalWorkload::new("counter", &shape).unwrap();
-//! let next = counter.generator().next(&Context { time: Duration::ZERO, client: 0, nodes: 1 });
+//! let next = counter.generator(&[]).next(&Context { time: Duration::ZERO, client: 0, nodes: 1 });
 //! assert!(matches!(next, Next::Op(op) if op.f == "add" || op.f == "read"));
 //! assert!(!counter.checks("linearizable").is_empty());
 //! ```
@@ -32,7 +19,6 @@
 pub mod audit;
 pub mod builtin;
 pub mod case_plan;
-mod compat;
 pub mod descriptor;
 pub mod deviation;
 pub mod dynamodb;
@@ -45,7 +31,7 @@ pub mod permissions;
 pub mod probe;
 pub mod promises;
 pub mod race_source;
-pub mod registry;
+mod registry;
 mod relay;
 pub mod set_up;
 mod shared_table;
@@ -54,5 +40,5 @@ pub mod workload;
 
 pub use builtin::register::neighbours;
 pub use observer::Observer;
-pub use registry::{UnknownWorkload, create, create_with, workloads};
+pub use registry::{GUARANTEES, UnknownWorkload, create, find, workloads};
 pub use shared_table::SharedTable;

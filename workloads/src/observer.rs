@@ -19,7 +19,8 @@ impl Observer {
     /// None if the workload does not describe its table.
     #[must_use]
     pub fn new(workload: &dyn Workload, clients: &ClientFactory) -> Option<Self> {
-        Some(Self { table: workload.schema()?, clients: clients.clone() })
+        let table = workload.table();
+        Some(Self { table: table.schema(table.layout?), clients: clients.clone() })
     }
 
     /// What the history keeps of one operation's exchanges. Takes their parsed responses.

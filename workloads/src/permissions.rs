@@ -7,9 +7,7 @@ use std::collections::BTreeSet;
 
 use serde::Serialize;
 
-use crate::descriptor::TableKind;
-use crate::registry::{descriptor, table_kind};
-use crate::workload::Description;
+use crate::descriptor::{Descriptor, TableKind};
 
 /// Actions on a table's stream.
 const ON_STREAMS: [&str; 3] = ["DescribeStream", "GetRecords", "GetShardIterator"];
@@ -26,16 +24,15 @@ const ON_ANY: [&str; 2] = ["ListBackups", "ListTables"];
 /// The actions that remove a run's items from a table that outlasts it.
 const EMPTYING: [&str; 2] = ["DeleteItem", "Query"];
 
-fn names(workload: &Description, existing: bool) -> BTreeSet<&'static str> {
+fn names(workload: &Descriptor, existing: bool) -> BTreeSet<&'static str> {
     // The canary's.
     let mut names = BTreeSet::from(["GetItem", "PutItem"]);
-    if existing && (workload.is_opt_in() || matches!(table_kind(workload), Some(TableKind::Generated { .. })))
-    {
+    if existing && (workload.is_opt_in() || matches!(workload.tables(), Some(TableKind::Generated { .. }))) {
         // It does not run in an existing table.
         return names;
     }
     names.extend(workload.needs.iter().filter(|operation| !operation.starts_with("Transact")));
-    names.extend(descriptor(workload.name).iter().flat_map(|workload| workload.actions));
+    names.extend(workload.dynamodb.iter().flat_map(|binding| binding.actions));
     // With this, `growler clean` finds what a run left.
     names.insert(if existing { "Scan" } else { "ListTables" });
     if existing {
@@ -52,7 +49,7 @@ fn action(name: &str) -> String {
 /// The IAM actions that a run of this workload needs. With `existing` it writes to a table that was there before
 /// ([`crate::tables::Tables::existing`]), of which it has to remove its items.
 #[must_use]
-pub fn actions(workload: &Description, existing: bool) -> BTreeSet<String> {
+pub fn actions(workload: &Descriptor, existing: bool) -> BTreeSet<String> {
     names(workload, existing).into_iter().map(action).collect()
 }
 
@@ -75,7 +72,7 @@ struct Statement {
 impl Policy {
     /// The policy for these workloads at an endpoint: on the `existing` table, or else on tables named `growler-*`.
     #[must_use]
-    pub fn new(workloads: &[&Description], endpoint: &str, existing: Option<&str>) -> Self {
+    pub fn new(workloads: &[&Descriptor], endpoint: &str, existing: Option<&str>) -> Self {
         let table = match existing {
             Some(arn) if arn.starts_with("arn:") => arn.to_owned(),
             name => format!("arn:{}:dynamodb:*:*:table/{}", partition(endpoint), name.unwrap_or("growler-*")),
@@ -84,7 +81,7 @@ impl Policy {
         let (streams, mut tables): (BTreeSet<_>, BTreeSet<_>) =
             all.partition(|name| ON_STREAMS.contains(name));
         let anywhere = ON_ANY.into_iter().filter_map(|name| tables.take(name)).collect();
-        let mut kinds = workloads.iter().filter_map(|workload| table_kind(workload));
+        let mut kinds = workloads.iter().filter_map(|workload| workload.tables());
         let has_indexes = existing.is_none()
             && kinds.any(|kind| {
                 matches!(
@@ -154,7 +151,7 @@ mod tests {
 
     #[test]
     fn a_workload_that_is_not_built_in_gets_the_actions_that_it_needs() {
-        let own = Description { name: "own", ..crate::workloads()[0].clone() };
+        let own = Descriptor { name: "own", dynamodb: None, ..*crate::workloads()[0] };
         assert!(actions(&own, false).contains("dynamodb:CreateTable"));
     }
 

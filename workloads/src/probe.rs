@@ -12,7 +12,7 @@ use futures_util::future::join_all;
 use serde::Serialize;
 
 use crate::dynamodb::{Client, Failure, Item, Number, Outcome};
-use crate::set_up::error::{PrepareError, SetUpError};
+use crate::set_up::error::SetUpError;
 use crate::set_up::retry::Retrier;
 use crate::tables::{ItemKey, Table, Tables};
 pub use crate::workload::Service;
@@ -60,7 +60,7 @@ impl Canary {
     ///
     /// # Errors
     /// When it is refused, or no node responds in time.
-    pub async fn create_table(&self, client: &Client) -> Result<(), PrepareError> {
+    pub async fn create_table(&self, client: &Client) -> Result<(), SetUpError> {
         self.table.create(client).await
     }
 
@@ -103,7 +103,7 @@ impl Canary {
         &self,
         client: &Client,
         nodes: usize,
-    ) -> Result<Vec<(String, String)>, PrepareError> {
+    ) -> Result<Vec<(String, String)>, SetUpError> {
         let mut keys = BTreeMap::new();
         for i in 0..KEYS_TRIED {
             let key = format!("c{i}");

@@ -14,7 +14,7 @@ use growler_checker::history::Rules;
 use serde::Serialize;
 
 use crate::builtin::WORKLOADS;
-pub use crate::compat::{MEANINGLESS, Meaningless, why_meaningless};
+use crate::descriptor::Descriptor;
 use crate::descriptor::promised::{CONVERGES, LINEARIZABLE, NO_HINT, NO_REPAIR, ONE_REGION};
 pub use crate::descriptor::promised::{Row, When};
 pub use guarantees::{GUARANTEES, Guarantee, GuaranteeRow, guarantees};
@@ -26,7 +26,7 @@ pub struct System<'a> {
     pub store: Option<&'a str>,
     /// All its settings.
     pub settings: &'a BTreeMap<String, String>,
-    /// The kinds of fault of the run.
+    /// The kinds of fault of the run, with `kill` and `clock` if another kind implies them.
     pub faults: &'a [String],
 }
 
@@ -36,10 +36,17 @@ const GENERAL: [Row; 5] = [LINEARIZABLE, NO_REPAIR, NO_HINT, CONVERGES, ONE_REGI
 /// What is promised: the rows of each descriptor, and then the general ones. The first row that applies decides.
 pub const PROMISES: &[Row] = &rows::<{ count_rows() }>();
 
+const fn own_rows(workload: &Descriptor) -> &'static [Row] {
+    match &workload.dynamodb {
+        Some(binding) => binding.promised,
+        None => &[],
+    }
+}
+
 const fn count_rows() -> usize {
     let (mut count, mut rest) = (GENERAL.len(), WORKLOADS);
     while let [workload, others @ ..] = rest {
-        count += workload.promised.len();
+        count += own_rows(workload).len();
         rest = others;
     }
     count
@@ -48,9 +55,9 @@ const fn count_rows() -> usize {
 const fn rows<const N: usize>() -> [Row; N] {
     let (mut rows, mut filled, mut rest) = ([ONE_REGION; N], 0, WORKLOADS);
     while let [workload, others @ ..] = rest {
-        let mut own = workload.promised;
+        let mut own = own_rows(workload);
         while let [row, later @ ..] = own {
-            rows[filled] = Row { workloads: std::slice::from_ref(&workload.description.name), ..*row };
+            rows[filled] = Row { workloads: std::slice::from_ref(&workload.name), ..*row };
             filled += 1;
             own = later;
         }
@@ -74,14 +81,7 @@ impl System<'_> {
     #[must_use]
     pub fn has(&self, when: When) -> bool {
         let (n, r, w) = (self.number("n"), self.number("r"), self.number("w"));
-        // Released names that imply `kill` or `clock`. Do not extend: the harness adds those two to `faults` from the descriptors.
-        let kills = ["power-loss", "zone", "cell", "region", "replace", "membership"];
-        let is = |kind: &str, fault: &str| {
-            kind == fault
-                || (fault == "kill" && kills.contains(&kind))
-                || (fault, kind) == ("clock", "region-clock")
-        };
-        let injected = |fault: &str| self.faults.iter().any(|kind| is(kind, fault));
+        let injected = |fault: &str| self.faults.iter().any(|kind| kind == fault);
         match when {
             When::Set(name, value) => self.setting(name) == value,
             When::Overlap => r + w > n,

@@ -4,9 +4,9 @@ use serde_json::Value;
 
 use crate::dynamodb::request::{Expressions, GetItem, GetOutput, PutItem};
 use crate::dynamodb::{Client, Number};
-use crate::set_up::error::PrepareError;
+use crate::set_up::error::SetUpError;
 use crate::tables::{Left, Register, Table, Tables, remove_items};
-use crate::workload::{Completion, Invocation, SetUpError};
+use crate::workload::{Completion, Invocation};
 
 const NAME: &str = "watch";
 
@@ -37,7 +37,7 @@ impl SharedTable {
     /// # Errors
     /// When it is refused or unfit, or no node responds in time.
     pub async fn create(&self, client: &Client) -> Result<(), SetUpError> {
-        self.table.create(client).await.map_err(PrepareError::released)
+        self.table.create(client).await
     }
 
     /// Sends a strong `read` or a `write` of one of its own registers, once.

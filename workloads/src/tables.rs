@@ -32,7 +32,7 @@ pub use tracker::{TABLE_WAIT, Tracker};
 
 use crate::dynamodb::request::{DescribeTable, Expressions, GetItem, PutItem, TableDescription};
 use crate::dynamodb::{Client, Failure, Number, Request, Text};
-use crate::set_up::error::{PrepareError, SetUpError};
+use crate::set_up::error::SetUpError;
 use crate::set_up::retry::{PAUSE_AFTER_REJECTION, Retrier};
 use existing::Existing;
 use owned::Own;
@@ -121,7 +121,7 @@ impl IndexedBy {
 
 /// What a workload writes to.
 #[derive(Debug)]
-pub(crate) struct Table {
+pub struct Table {
     backing: Backing,
     /// What its items hold. None: responses are not checked field by field.
     pub(crate) layout: Option<Layout>,
@@ -225,7 +225,7 @@ impl Table {
 
     /// Creates it, separately in each region, and waits until every node shows it as active. An existing table is
     /// validated.
-    pub(crate) async fn create(&self, client: &Client) -> Result<(), PrepareError> {
+    pub(crate) async fn create(&self, client: &Client) -> Result<(), SetUpError> {
         match &self.backing {
             Backing::Own(own) if client.regions().len() > 1 => regions::create_in_each(client, own).await,
             Backing::Own(own) => own.create(client).await,
@@ -245,7 +245,7 @@ impl Table {
     }
 
     /// Creates it as a global table with a replica in each of the client's regions.
-    pub(crate) async fn create_global(&self, client: &Client, mode: Replicated) -> Result<(), PrepareError> {
+    pub(crate) async fn create_global(&self, client: &Client, mode: Replicated) -> Result<(), SetUpError> {
         match &self.backing {
             Backing::Own(own) => regions::create_global(client, own, mode).await,
             Backing::Existing(existing) => Err(existing.lacking(client, "replicas")),
@@ -268,7 +268,7 @@ async fn active(
     retrier: &Retrier<'_>,
     node: usize,
     table_name: &str,
-) -> Result<TableDescription, PrepareError> {
+) -> Result<TableDescription, SetUpError> {
     let status = |table: &TableDescription| {
         // A server that tells no status has the table, or it would not describe it.
         let status = table.table_status.as_ref().filter(|status| !status.eq_ignore_ascii_case("ACTIVE"))?;
@@ -284,7 +284,7 @@ async fn describe_until(
     node: usize,
     table_name: &str,
     pending: impl Fn(&TableDescription) -> Option<String>,
-) -> Result<TableDescription, PrepareError> {
+) -> Result<TableDescription, SetUpError> {
     loop {
         match describe(client, node, table_name).await {
             Ok(table) => match pending(&table) {
@@ -318,7 +318,7 @@ pub(crate) async fn stream_arn(
     client: &Client,
     retrier: &Retrier<'_>,
     table: &str,
-) -> Result<Option<String>, PrepareError> {
+) -> Result<Option<String>, SetUpError> {
     for attempt in 0..TRIES {
         if attempt > 0 {
             tokio::time::sleep(PAUSE_AFTER_REJECTION).await;

@@ -1,7 +1,7 @@
 //! The interface between the driver and a workload.
 //!
-//! A [`Workload`] defines its tables, its operations (a [`Generator`]), how each is sent, and the checks of its history. An
-//! operation may touch one key or many, in one request or several.
+//! A [`Workload`] defines its tables, its operations (a [`Generator`]) and how each is sent. An operation
+//! may touch one key or many, in one request or several.
 //!
 //! The load sees only a [`Generator`], which chooses operations, and one [`Executor`] per worker, which sends them. Neither
 //! knows the other, so any client can be an executor.
@@ -11,21 +11,22 @@
 //!
 //! A generator is a pure function of its seed, and of the clock and completions that it is given. It never blocks.
 
-pub mod shape;
+mod shape;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
-use growler_checker::dynamodb::call::Schema;
+use growler_checker::finding::Note;
 use growler_checker::history::{CONDITION_FAILED, CausalContext, Consistency, Event, EventType, Key, Name};
-use growler_checker::verdict::Check;
 use serde_json::Value;
 
-pub use self::shape::{Deadline, Mode, Options, Popularity, Shape};
+pub use self::shape::{Deadline, Mode, Popularity, Shape};
 use crate::dynamodb::{Answer, Client, Outcome, Versioning};
-pub use crate::set_up::error::SetUpError;
+use crate::set_up::error::SetUpError;
+use crate::set_up::features::FeatureSupport;
+use crate::tables::Table;
 
 /// How long a client rests after an operation that was not served ([`Completion::is_at_work`]), so that a node
 /// that refuses at once is not hammered.
@@ -34,79 +35,49 @@ pub const BACK_OFF: Duration = Duration::from_millis(100);
 /// What the history records when the node that was asked has no part in the key.
 pub const NOT_A_REPLICA: &str = "not-a-replica";
 
-/// In histories of earlier releases: an index did not show an item that may have been moving.
-pub const NOT_SHOWN: &str = "not-shown";
-
-/// What `growler list workloads` says of a workload.
-#[derive(Debug, Clone, PartialEq, Eq, serde::Serialize)]
-pub struct Description {
-    /// Its name on the command line.
-    pub name: &'static str,
-    /// One sentence for people.
-    pub about: &'static str,
-    /// Replication modes of the bundled store that can run it.
-    pub stores: &'static [&'static str],
-    /// The model in `growler list models` that its history follows.
-    pub model: &'static str,
-    /// Promises it can be checked against.
-    pub promises: &'static [&'static str],
-    /// DynamoDB operations that the system must offer.
-    pub needs: &'static [&'static str],
-    /// Whether some of its reads may be late whatever the promise: those of an index.
-    pub lags: bool,
-}
-
-/// The operations of a test, and the checks of their history.
+/// A built-in workload in one run, which sends its operations as DynamoDB's requests. Its descriptor creates it, and has the
+/// checks of its history.
 #[async_trait]
 pub trait Workload: Send + Sync {
-    /// Its name and properties.
-    fn description(&self) -> &'static Description;
-
-    /// What its items hold, so that responses can be checked field by field. None: they are not.
-    fn schema(&self) -> Option<Schema> {
-        None
-    }
+    /// The table that the history is about.
+    fn table(&self) -> &Table;
 
     /// Creates its tables and seeds them. Called once, before any fault.
     ///
     /// # Errors
     /// When the system cannot be reached, refuses a table, or lacks an operation that is needed.
-    async fn set_up(&mut self, client: &Client) -> Result<(), SetUpError>;
+    async fn set_up(&mut self, client: &Client) -> Result<(), SetUpError> {
+        self.table().create(client).await
+    }
 
     /// Sends some operations to find out what the server supports. They are recorded and checked like all others. Called
-    /// once, after `set_up`. Returns a sentence for each optional feature that the server lacks.
+    /// once, after `set_up`. Returns a note for each optional feature that the server lacks.
     ///
     /// # Errors
     /// When it refuses a kind of operation, or no node responds in time.
-    async fn probe(&mut self, _client: &Client, _journal: &dyn Journal) -> Result<Vec<String>, SetUpError> {
+    async fn probe(&mut self, _client: &Client, _journal: &dyn Journal) -> Result<Vec<Note>, SetUpError> {
         Ok(Vec::new())
     }
 
-    /// The source of operations. Called once, after `probe`.
-    fn generator(&self) -> Box<dyn Generator>;
-
-    /// As [`Workload::generator`], with this deadline for a stream or global index instead of a bound of [`Shape::convergence`].
-    fn generator_until(&self, _deadline: Deadline) -> Box<dyn Generator> {
-        self.generator()
+    /// What the set-up and the probes found out about optional features.
+    fn feature_support(&self) -> FeatureSupport {
+        FeatureSupport::new()
     }
 
-    /// Sends one operation through `client` and says how it ended. One call, one attempt: never retries.
-    async fn invoke(&self, client: &Client, op: &Invocation) -> Completion;
+    /// The source of operations, for the shape that it was created with. Called once, after `probe`.
+    fn generator(&self, shape: &Shape) -> Box<dyn Generator>;
 
-    /// The checks of the history against `promise`.
-    fn checks(&self, promise: &str) -> Vec<Box<dyn Check>>;
+    /// Sends one operation to `node` and says how it ended. One call, one attempt: never retries.
+    async fn invoke(&self, client: &Client, node: usize, op: &Invocation) -> Completion;
 
-    /// Functions that must be `ok` at least once for the run to mean anything.
-    fn functions(&self) -> Vec<&str>;
+    /// Whether the set-up found that replicas can be read one by one, so that such a read must succeed too.
+    fn reads_replicas(&self) -> bool {
+        false
+    }
 
     /// What the system must serve again to count as recovered from a fault.
     fn services(&self) -> &'static [Service] {
         &[Service::Write, Service::StrongRead]
-    }
-
-    /// Whether its clients write to the same items at the same time on purpose.
-    fn races(&self) -> bool {
-        true
     }
 
     /// Whether this function is one write without a token, which the checks allow to be applied once more than it was
@@ -119,7 +90,16 @@ pub trait Workload: Send + Sync {
     ///
     /// # Errors
     /// When a table could not be removed: the message names it.
-    async fn tear_down(&self, client: &Client) -> Result<(), SetUpError>;
+    async fn tear_down(&self, client: &Client) -> Result<(), SetUpError> {
+        self.table().delete(client).await
+    }
+}
+
+impl dyn Workload + '_ {
+    /// Invokes an operation on the node that it names, or else on the client's own.
+    pub async fn perform(&self, client: &Client, op: &Invocation) -> Completion {
+        self.invoke(client, op.node.unwrap_or(client.home()), op).await
+    }
 }
 
 /// Sends one worker's operations to the system, and returns their completions.
@@ -181,7 +161,7 @@ impl Executor for Sender {
     }
 
     async fn invoke(&self, op: &Invocation) -> Completion {
-        self.workload.invoke(&self.client, op).await
+        self.workload.perform(&self.client, op).await
     }
 
     fn arrives_again(&self, op: &Invocation) -> bool {
@@ -196,6 +176,15 @@ pub trait Journal: Send + Sync {
 
     /// Called when it has ended.
     fn end(&self, completion: &Completion);
+}
+
+/// The journal of operations that no check judges.
+pub struct Unrecorded;
+
+impl Journal for Unrecorded {
+    fn begin(&self, _op: &Invocation) {}
+
+    fn end(&self, _completion: &Completion) {}
 }
 
 /// One thing that clients ask of a system.
@@ -291,8 +280,7 @@ impl Completion {
     pub fn is_at_work(&self) -> bool {
         let error = self.error.as_ref().and_then(Value::as_str);
         self.kind == EventType::Ok
-            || (self.kind == EventType::Fail
-                && matches!(error, Some(CONDITION_FAILED | NOT_A_REPLICA | NOT_SHOWN)))
+            || (self.kind == EventType::Fail && matches!(error, Some(CONDITION_FAILED | NOT_A_REPLICA)))
     }
 }
 
@@ -334,7 +322,6 @@ pub enum Next {
 
 /// The operations on a key that the ordinary load never uses, so that nothing hides the loss of its write or its delete.
 #[derive(Debug, Clone, PartialEq)]
-#[non_exhaustive]
 pub struct Witness {
     /// Sent at most once.
     pub write: Invocation,

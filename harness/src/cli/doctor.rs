@@ -8,7 +8,7 @@ use clap::Args;
 use growler_nemesis::doctor::Finding;
 use growler_results::verdict::Verdict;
 use growler_workloads::permissions::{Policy, actions};
-use growler_workloads::workload::SetUpError;
+use growler_workloads::set_up::error::SetUpError;
 use serde_json::json;
 
 use super::access::Access;

@@ -5,7 +5,7 @@ use growler_checker::promise::Terms;
 use growler_results::formats::Format;
 use growler_results::verdict::Verdict;
 use growler_workloads::builtin::api::{case_requests, sweep_ids};
-use growler_workloads::workload::Description;
+use growler_workloads::descriptor::Descriptor;
 use serde_json::Value;
 
 use crate::error::{Blame, CommandError};
@@ -104,7 +104,7 @@ const WHOLE_HISTORY: &str = "needs_whole_history";
 
 /// The workloads, each with the consistency model that each target guarantees for it, and why.
 fn workloads() -> serde_json::Result<Value> {
-    let row = |workload: &Description| {
+    let row = |workload: &Descriptor| {
         let mut row = serde_json::to_value(workload)?;
         // DynamoDB's guarantees say nothing of a workload that needs an external client.
         let mut promised = growler_workloads::promises::of_workload(workload.name, workload.stores);
@@ -118,7 +118,7 @@ fn workloads() -> serde_json::Result<Value> {
 }
 
 /// The consistency models under which a workload cannot be checked in batches, including those of its external-client form.
-fn promises_that_need_whole_history(workload: &Description) -> Vec<&'static str> {
+fn promises_that_need_whole_history(workload: &Descriptor) -> Vec<&'static str> {
     let external = growler_workloads::external::workloads().iter().find(|other| other.name == workload.name);
     let mut promises = workload.promises.to_vec();
     let further = external.into_iter().flat_map(|external| external.promises);

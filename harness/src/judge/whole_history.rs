@@ -5,17 +5,16 @@
 
 use growler_checker::evaluation::batches::Divisibility;
 use growler_checker::promise::{Terms, checks_on_terms};
-use growler_workloads::registry::descriptor;
-use growler_workloads::workload::Description;
+use growler_workloads::descriptor::Descriptor;
 
 /// Whether a verdict needs the whole history at once, so that it cannot be checked in batches. A custom model never
 /// does: it has no built-in checks, and its objects are independent.
-pub(crate) fn needs_whole_history(workload: &Description, promise: &str, terms: &Terms) -> bool {
+pub(crate) fn needs_whole_history(workload: &Descriptor, promise: &str, terms: &Terms) -> bool {
     // The check takes one log at a time, but the few logs are used for the whole run, so each grows with it.
     if workload.model == "log" {
         return true;
     }
-    if descriptor(workload.name).is_some_and(|workload| workload.footprint.has_checks_across_keys) {
+    if workload.dynamodb.is_some_and(|workload| workload.footprint.has_checks_across_keys) {
         return true;
     }
 

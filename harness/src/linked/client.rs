@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use growler_workloads::external::optional::DELETE;
+use growler_workloads::external::DELETE;
 use serde_json::Value;
 
 /// Any error of a [`Client`]. Reports count errors by their first word.

@@ -15,7 +15,7 @@ use growler_checker::linearizability::modelled::{Modelled, Names, Said, Vocabula
 use growler_checker::model::descriptor::ModelKind;
 use growler_checker::verdict::Check;
 use growler_results::text::values::is_name_character;
-use growler_workloads::workload::Description;
+use growler_workloads::descriptor::Descriptor;
 use serde_json::Value;
 
 /// Functions that have a meaning to growler whatever the model.
@@ -74,7 +74,7 @@ impl<M: Model> AnyModel for M {
 /// A user's model, with the description of its workload.
 #[derive(Clone)]
 pub(crate) struct CustomModel {
-    pub(crate) description: &'static Description,
+    pub(crate) description: &'static Descriptor,
     pub(crate) writes: &'static [&'static str],
     pub(crate) reads: &'static [&'static str],
     pub(crate) model: Arc<dyn AnyModel>,
@@ -88,14 +88,14 @@ impl std::fmt::Debug for CustomModel {
 
 impl CustomModel {
     pub(crate) fn new<M: Model>(model: M) -> Self {
-        let description = Box::leak(Box::new(Description {
+        let description = Box::leak(Box::new(Descriptor {
             name: M::NAME,
             about: "The functions of the program's own model.",
             stores: &["leader", "quorum"],
             model: M::NAME,
             promises: &["linearizable"],
             needs: [M::WRITES, M::READS].concat().leak(),
-            lags: false,
+            ..Descriptor::EMPTY
         }));
         Self { description, writes: M::WRITES, reads: M::READS, model: Arc::new(model) }
     }
@@ -106,7 +106,7 @@ impl CustomModel {
 
     /// Rejects names that growler would misread.
     pub(crate) fn validate(&self) -> anyhow::Result<()> {
-        let Description { name, needs, .. } = *self.description;
+        let Descriptor { name, needs, .. } = *self.description;
         if name.is_empty() || !name.chars().all(|c| is_name_character(c) || "-_".contains(c)) {
             bail!("a model cannot be called `{name}`: use letters, digits and hyphens");
         }

@@ -12,8 +12,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use growler_checker::verdict::Check;
+use growler_workloads::descriptor::Descriptor;
 use growler_workloads::external::protocol::{self, Call, NotReady, Reply};
-use growler_workloads::workload::Description;
 use parking_lot::Mutex;
 use serde_json::{Value, json};
 
@@ -65,7 +65,7 @@ impl Custom {
             return Err(SetUpFailure::Environment(why));
         }
         let custom = Arc::new(Self { model, proposer: Mutex::new(proposer) });
-        let description = Box::leak(Box::new(Description { needs, ..*spec.workload }));
+        let description = Box::leak(Box::new(Descriptor { needs, ..*spec.workload }));
         Ok((Arc::clone(&custom), CustomModel { description, writes, reads, model: custom }))
     }
 

@@ -15,11 +15,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use growler_workloads::builtin::api::sweep_ids;
+use growler_workloads::descriptor::Descriptor;
 use growler_workloads::descriptor::TableKind;
 use growler_workloads::descriptor::cost::Spending;
 use growler_workloads::permissions::{Policy, actions};
-use growler_workloads::registry::table_kind;
-use growler_workloads::workload::Description;
 
 use crate::clock::nanoseconds;
 use crate::error::{Blame, CommandError};
@@ -160,7 +159,7 @@ fn tables(spec: &TestSpec, endpoints: &Endpoints) -> String {
         );
     }
     let name = spec.workload.name;
-    match table_kind(spec.workload) {
+    match spec.workload.tables() {
         Some(Neighbours) => {
             "tables: growler-<run>-quiet, growler-<run>-noisy (provisioned, which AWS bills by the hour) and \
              growler-<run>-canary are created, and removed at the end"
@@ -248,7 +247,7 @@ pub(crate) fn watch_permissions(window: &TestSpec) -> Vec<String> {
     [vec!["IAM policy:".to_owned()], policy(&[window.workload], endpoints).for_windows().lines()].concat()
 }
 
-fn policy(workloads: &[&Description], endpoints: &Endpoints) -> Policy {
+fn policy(workloads: &[&Descriptor], endpoints: &Endpoints) -> Policy {
     Policy::new(workloads, endpoints.urls.first().map_or("", String::as_str), endpoints.table.as_deref())
 }
 

@@ -24,7 +24,6 @@ use growler_results::files::phase_kind::PhaseKind;
 use growler_results::test_file::{Pacing, StoppedEarly};
 use growler_results::verdict::node_events::{NodeEvent, Time};
 use growler_workloads::descriptor::TableKind;
-use growler_workloads::registry::table_kind;
 use tokio::task::JoinSet;
 
 use self::nemesis::NemesisTask;
@@ -218,7 +217,7 @@ impl Run {
         alarmed: bool,
     ) {
         self.avoid_lost_nodes(load, scene.probes).await;
-        let lagging = table_kind(self.spec.workload).and_then(TableKind::lagging_part);
+        let lagging = self.spec.workload.tables().and_then(TableKind::lagging_part);
         let wait = lagging.map_or(Duration::ZERO, |_| self.spec.deadlines.catch_up.wait);
         let detail = lagging
             .map(|what| format!("waiting for {what} to catch up, until {wait:?} after the last write"));

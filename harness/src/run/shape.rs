@@ -1,14 +1,12 @@
-//! Translates a run's spec into the parameters of its workload: `Shape` and `Options`.
+//! Translates a run's spec into the parameters of its workload, its `Shape`.
 
 use std::time::Duration;
 
 use growler_checker::anomaly::{STALE_IMAGE, admits};
 use growler_nemesis::Plan;
 use growler_nemesis::fault::properties::Property;
-use growler_workloads::builtin::api::with_cases;
 use growler_workloads::tables::Tables;
-use growler_workloads::workload::shape::with_races;
-use growler_workloads::workload::{Mode, Options, Shape};
+use growler_workloads::workload::{Mode, Shape};
 
 use crate::clock::RunClock;
 use crate::judge::terms;
@@ -28,26 +26,30 @@ pub(crate) fn shape(spec: &TestSpec, tables: Tables) -> Shape {
         convergence: spec.recovery,
         distrusts_images: spec.options.allow.iter().any(|name| admits(name, STALE_IMAGE)),
         clocks_jump: Property::MovesClocks.holds_for_any(&spec.faults.kinds),
+        promise: Some(spec.promise.clone()),
+        ..Shape::default()
     }
 }
 
-/// The workload's settings beyond its `Shape`, such as duration, regions and timeouts. `plan` is the run's fault schedule.
-pub(crate) fn options(spec: &TestSpec, clock: RunClock, plan: &Plan) -> Options {
-    let mut options = Options::default();
-    options.regions = spec.target.regions();
-    options.clock_start = clock.began();
-    options.duration = spec.load.time;
-    options.restore_tolerance = restore_tolerance(spec, plan);
-    options.restore_transactions = spec.restores.transactions;
-    options.table_wait = spec.deadlines.tables;
-    options.ttl_wait = spec.deadlines.ttl;
-    options.is_remote = is_remote(spec);
-    options.promise = Some(spec.promise.clone());
-
+/// The whole shape of a run with growler's own client, with its duration, regions and timeouts. `plan` is the run's fault
+/// schedule.
+pub(crate) fn dynamodb_shape(spec: &TestSpec, tables: Tables, clock: RunClock, plan: &Plan) -> Shape {
     // Races could fail an older baseline on an unchanged server, and they wait for each other, which would skew an objective.
     let has_older_baseline = spec.baseline.as_ref().is_some_and(|gate| gate.is_older);
-    let options = with_races(options, !has_older_baseline && spec.options.slo.is_empty());
-    with_cases(options, spec.cases.clone())
+    Shape {
+        catch_up: spec.deadlines.catch_up,
+        regions: spec.target.regions(),
+        clock_start: clock.began(),
+        duration: spec.load.time,
+        restore_tolerance: restore_tolerance(spec, plan),
+        restore_transactions: spec.restores.transactions,
+        table_wait: spec.deadlines.tables,
+        ttl_wait: spec.deadlines.ttl,
+        is_remote: is_remote(spec),
+        cases: spec.cases.clone(),
+        provokes_races: !has_older_baseline && spec.options.slo.is_empty(),
+        ..shape(spec, tables)
+    }
 }
 
 /// Whether an endpoint is on another machine.

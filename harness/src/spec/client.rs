@@ -6,8 +6,8 @@
 use std::path::PathBuf;
 
 use anyhow::{anyhow, bail};
+use growler_workloads::descriptor::Descriptor;
 use growler_workloads::external;
-use growler_workloads::workload::Description;
 
 use super::cluster::ClusterFile;
 use super::options::TestOptions;
@@ -114,7 +114,7 @@ fn check_options(options: &TestOptions) -> anyhow::Result<()> {
 }
 
 /// Finds the workload of this name among those that an external client can run. The error lists them.
-pub(super) fn find_workload(name: &str) -> anyhow::Result<&'static Description> {
+pub(super) fn find_workload(name: &str) -> anyhow::Result<&'static Descriptor> {
     external::workloads().iter().find(|workload| workload.name == name).ok_or_else(|| {
         let names: Vec<_> = external::workloads().iter().map(|workload| workload.name).collect();
         anyhow!("an external client cannot run the {name} workload; it can run: {}", names.join(", "))

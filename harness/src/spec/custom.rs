@@ -3,7 +3,7 @@
 //! In it, the user's client program names the functions and proposes their arguments, and `--model-command` checks the results.
 
 use anyhow::bail;
-use growler_workloads::workload::Description;
+use growler_workloads::descriptor::Descriptor;
 
 use super::client::UserClient;
 use super::options::TestOptions;
@@ -12,14 +12,12 @@ use super::options::TestOptions;
 pub(crate) const PROPOSE: &str = "propose";
 
 /// The workload's description. `needs` is empty here, since its functions are known only once the client has started.
-pub(crate) static CUSTOM: Description = Description {
+pub(crate) static CUSTOM: Descriptor = Descriptor {
     name: "custom",
     about: "Your own objects: an external client names the functions, and --model-command checks them.",
-    stores: &[],
     model: "custom",
     promises: &["linearizable"],
-    needs: &[],
-    lags: false,
+    ..Descriptor::EMPTY
 };
 
 /// Whether the options include `--workload custom` or `--model-command`.
@@ -31,7 +29,7 @@ pub(super) fn is_wanted(options: &TestOptions) -> bool {
 pub(super) fn workload(
     options: &TestOptions,
     client: Option<&UserClient>,
-) -> anyhow::Result<&'static Description> {
+) -> anyhow::Result<&'static Descriptor> {
     if options.workload != CUSTOM.name {
         bail!(
             "--model-command needs --workload custom; for another workload's run, pass it to `growler check`"

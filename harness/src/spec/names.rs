@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 use anyhow::anyhow;
 use clap::ValueEnum;
 use growler_results::formats::Format;
-use growler_workloads::workload::Description;
+use growler_workloads::descriptor::Descriptor;
 
 use super::hint::{self, Topic};
 
@@ -169,9 +169,9 @@ fn setting_names() -> Vec<&'static str> {
 }
 
 /// Every workload that `--workload` can name: those of growler's own client, then those that need an external one.
-pub(crate) fn workloads() -> impl Iterator<Item = &'static Description> {
+pub(crate) fn workloads() -> impl Iterator<Item = &'static Descriptor> {
     let own = growler_workloads::workloads();
-    let is_new = move |external: &&Description| own.iter().all(|known| known.name != external.name);
+    let is_new = move |external: &&Descriptor| own.iter().all(|known| known.name != external.name);
     let external = growler_workloads::external::workloads().iter().filter(is_new);
     own.iter().copied().chain(external).chain([&super::custom::CUSTOM])
 }

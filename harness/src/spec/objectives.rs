@@ -7,15 +7,15 @@ use growler_checker::history::{INDEX_READ, INDEX_STATUS, REPLICA_READ};
 use growler_checker::model::descriptor::ModelKind;
 use growler_results::objective::Objective;
 use growler_results::performance::{Figure, Metric, NEIGHBOUR_GROUPS, Scope};
+use growler_workloads::descriptor::Descriptor;
 use growler_workloads::neighbours;
-use growler_workloads::workload::Description;
 
 use super::custom::CUSTOM;
 use super::hint::proposal;
 
 /// Fails if an objective names an operation that the workload cannot perform. The workload `custom` passes until its client has
 /// named its functions.
-pub(super) fn check(objectives: &[Objective], workload: &Description) -> anyhow::Result<()> {
+pub(super) fn check(objectives: &[Objective], workload: &Descriptor) -> anyhow::Result<()> {
     if workload.name == CUSTOM.name && workload.needs.is_empty() {
         // They are checked when the client has named its functions.
         return Ok(());

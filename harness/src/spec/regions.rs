@@ -11,7 +11,7 @@
 //! several regions may share one.
 
 use anyhow::{bail, ensure};
-use growler_workloads::workload::Description;
+use growler_workloads::descriptor::Descriptor;
 
 use super::target::{Endpoints, Target};
 
@@ -84,7 +84,7 @@ impl Target {
 }
 
 /// Checks that the target has the regions that the workload needs, and no others.
-pub(super) fn check(workload: &Description, target: &Target) -> anyhow::Result<()> {
+pub(super) fn check(workload: &Descriptor, target: &Target) -> anyhow::Result<()> {
     let (name, count) = (workload.name, target.region_count());
     let Some(needed) = workload.regions() else {
         let advice = "use --workload global-table or global-table-strong";

@@ -18,7 +18,7 @@ use growler_nemesis::cluster::Unavailable;
 use growler_nemesis::fault::properties::{Property, with_implied};
 use growler_nemesis::{Recipe, recipes};
 use growler_store::node::Style;
-use growler_workloads::workload::Description;
+use growler_workloads::descriptor::Descriptor;
 
 use self::fault_kinds::{check_combination, find_faults, possible};
 use super::client::{self, UserClient};
@@ -274,7 +274,7 @@ fn choose_workload(
     linked: Option<&Linked>,
     client: Option<&UserClient>,
     target: &Target,
-) -> anyhow::Result<&'static Description> {
+) -> anyhow::Result<&'static Descriptor> {
     Ok(match linked.and_then(|linked| linked.model_named(&options.workload)) {
         Some(model) => model.description,
         None if super::custom::is_wanted(options) => super::custom::workload(options, client)?,
@@ -283,7 +283,7 @@ fn choose_workload(
     })
 }
 
-fn find_workload(options: &TestOptions, target: &Target) -> anyhow::Result<&'static Description> {
+fn find_workload(options: &TestOptions, target: &Target) -> anyhow::Result<&'static Descriptor> {
     let all = growler_workloads::workloads();
     What::Workloads.check(&options.workload)?;
     let found = all.iter().find(|w| w.name == options.workload);
@@ -311,7 +311,7 @@ fn find_workload(options: &TestOptions, target: &Target) -> anyhow::Result<&'sta
     Ok(found)
 }
 
-fn find_external_workload(options: &TestOptions, target: &Target) -> anyhow::Result<&'static Description> {
+fn find_external_workload(options: &TestOptions, target: &Target) -> anyhow::Result<&'static Descriptor> {
     What::Workloads.check(&options.workload)?;
     let found = client::find_workload(&options.workload)?;
     // A workload that lists no stores runs only with an external client, so there is no need to check it against the store.
@@ -331,7 +331,7 @@ pub(crate) fn check_anomalies(allow: &[String], expect: &[String]) -> anyhow::Re
 
 fn find_promise(
     options: &TestOptions,
-    workload: &Description,
+    workload: &Descriptor,
     target: &Target,
     faults: &[String],
     has_client: bool,

@@ -9,7 +9,7 @@
 use std::time::Duration;
 
 use anyhow::ensure;
-use growler_workloads::workload::Description;
+use growler_workloads::descriptor::Descriptor;
 
 use super::options::TestOptions;
 use super::target::Target;
@@ -41,7 +41,7 @@ impl Restores {
     /// short.
     pub(super) fn resolve(
         options: &TestOptions,
-        workload: &Description,
+        workload: &Descriptor,
         target: &Target,
     ) -> anyhow::Result<Self> {
         let store = target.store();

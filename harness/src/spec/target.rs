@@ -22,8 +22,8 @@ use growler_results::test_file::TestFile;
 use growler_store::bugs::{self, Bug};
 use growler_store::node::{Limits, Style, complete_settings, limits, settings};
 
+use growler_workloads::descriptor::Descriptor;
 use growler_workloads::promises::System;
-use growler_workloads::workload::Description;
 
 pub(crate) use endpoints::Endpoints;
 pub(crate) use topology::{NodeState, StoreNode, Topology};
@@ -149,7 +149,7 @@ impl Target {
     pub(super) fn arranged(
         self,
         options: &TestOptions,
-        workload: &Description,
+        workload: &Descriptor,
         faults: &[String],
     ) -> anyhow::Result<Self> {
         let Self::Bundled(store) = self else { return Ok(self) };

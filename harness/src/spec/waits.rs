@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use clap::Args;
 use growler_workloads::tables::TABLE_WAIT;
-use growler_workloads::workload::{Deadline, Options};
+use growler_workloads::workload::{Deadline, Shape};
 use serde::Serialize;
 
 use super::values::duration;
@@ -79,7 +79,7 @@ impl Waits {
         Deadlines {
             tables: self.table_wait.unwrap_or(own_bound.map_or(TABLE_WAIT, |_| OWN_TABLE_WAIT)),
             catch_up,
-            ttl: self.ttl_wait.unwrap_or(Options::default().ttl_wait),
+            ttl: self.ttl_wait.unwrap_or(Shape::default().ttl_wait),
         }
     }
 }

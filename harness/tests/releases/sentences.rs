@@ -7,7 +7,8 @@ use std::path::Path;
 use growler_checker::history::History;
 use growler_results::repro::Repro;
 use growler_results::{Results, RunFolder, read_history, report};
-use growler_workloads::audit::{Attribution, Evidence, GUARANTEES, attribute};
+use growler_workloads::GUARANTEES;
+use growler_workloads::audit::{Attribution, Evidence, attribute};
 use serde_json::Value;
 
 use crate::support::fixture::{names_in, unpack};

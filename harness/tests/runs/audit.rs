@@ -78,7 +78,7 @@ fn a_missing_feature_passes_only_beside_a_tested_guarantee() {
     let options = ["--only", "counter,bank", "--time", "2m", "--max-requests", "4000", "--seed", "7"];
     let (result, output) = audit(&url, out.path(), &[&options[..], &["--timeout", "30s"]].concat(), "pass");
     assert_eq!(answers(&result), ["kept", "not-offered"]);
-    assert_eq!(result["skipped"].as_array().unwrap().len(), growler_workloads::audit::GUARANTEES.len() - 2);
+    assert_eq!(result["skipped"].as_array().unwrap().len(), growler_workloads::GUARANTEES.len() - 2);
     assert!(result["promises"][0]["operations"].as_u64().unwrap() <= 2000, "{result}");
     let read = |name: &str| std::fs::read_to_string(latest(out.path()).join(name)).unwrap();
     let files = ["audit.json", "audit.html", "index.html", "summary.md", "junit.xml"].map(read);

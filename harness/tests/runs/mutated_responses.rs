@@ -111,7 +111,8 @@ impl Experiment {
 
     /// Runs so many operations and the final reads. In the second half each is repeated for every new mutation of its responses.
     async fn run(&self, session: &mut Session, operations: usize, repeats: bool) -> Vec<Mutant> {
-        let (mut generator, mut mutants, mut sent) = (session.workload.generator(), Vec::new(), 0);
+        let (mut generator, mut mutants, mut sent) =
+            (session.workload.generator(&session.shape), Vec::new(), 0);
         for tick in 0.. {
             let time = Duration::from_millis(5 * tick);
             let op = match generator.next(&Context { time, client: 0, nodes: 1 }) {

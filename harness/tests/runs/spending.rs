@@ -8,13 +8,14 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use growler_checker::history::{Event, EventType, Number, Process};
 use growler_checker::promise::Terms;
+use growler_workloads::descriptor::Descriptor;
 use growler_workloads::dynamodb::exchange::{self, Exchange};
 use growler_workloads::dynamodb::{Caps, Client, ClientConfig, ClientFactory, Endpoint, Identity};
 use growler_workloads::permissions::Policy;
 use growler_workloads::probe::{Canary, Service};
 use growler_workloads::tables::{self, Tables};
 use growler_workloads::workload::{
-    Completion, Context, Description, Generator, Invocation, Journal, Mode, Next, Popularity, Shape, Workload,
+    Completion, Context, Deadline, Generator, Invocation, Journal, Mode, Next, Popularity, Shape, Workload,
 };
 use serde_json::{Value, json};
 
@@ -38,7 +39,7 @@ impl Journal for Unrecorded {
     fn end(&self, _: &Completion) {}
 }
 
-fn shape(description: &Description, tables: Tables) -> Shape {
+fn shape(description: &Descriptor, tables: Tables) -> Shape {
     Shape {
         keys: 4,
         popularity: Popularity::Uniform,
@@ -52,6 +53,8 @@ fn shape(description: &Description, tables: Tables) -> Shape {
         convergence: Duration::from_secs(1),
         distrusts_images: false,
         clocks_jump: false,
+        catch_up: Deadline::bound(Duration::from_secs(1)),
+        ..Shape::default()
     }
 }
 
@@ -76,7 +79,7 @@ async fn step(
         ..Event::new(Process::Client(0), kind, op.f.clone(), value)
     };
     generator.update(&event(EventType::Invoke, op.value.clone()));
-    let Completion { kind, value, error, .. } = workload.invoke(client, &op).await;
+    let Completion { kind, value, error, .. } = workload.perform(client, &op).await;
     generator.update(&Event { error: error.map(Into::into), ..event(kind, value) });
     true
 }
@@ -84,7 +87,7 @@ async fn step(
 /// All exchanges of a short run, from set-up to clean-up. The load goes on until it has needed the `awaited` permissions.
 async fn exchanges(
     store: &Store,
-    description: &Description,
+    description: &Descriptor,
     existing: Option<&str>,
     caps: Arc<Caps>,
     mut awaited: Permissions,
@@ -97,18 +100,16 @@ async fn exchanges(
     let tables =
         Tables { prefix: format!("growler-{}-", description.name), existing: existing.map(Into::into) };
     let canary = Canary::new(&tables);
-    let options =
-        growler_workloads::workload::shape::with_races(growler_workloads::workload::Options::default(), true);
-    let mut workload =
-        growler_workloads::create_with(description.name, &shape(description, tables), &options).unwrap();
+    let shape = Shape { provokes_races: true, ..shape(description, tables) };
+    let mut workload = description.create(&shape).unwrap();
     exchange::capturing(async {
         workload.set_up(&client).await.unwrap();
-        canary.set_up(&client).await.unwrap();
+        canary.create_table(&client).await.unwrap();
         workload.probe(&client, &Unrecorded).await.unwrap();
         for service in [Service::Write, Service::StrongRead] {
             canary.ask(&client, 0, "c0", service).await.unwrap();
         }
-        let (mut generator, mut time) = (workload.generator(), Duration::ZERO);
+        let (mut generator, mut time) = (workload.generator(&shape), Duration::ZERO);
         while time < 120 * STEP && caps.reached().is_none() {
             step(&*workload, &mut *generator, &client, time).await;
             time += STEP;
@@ -229,7 +230,7 @@ fn spent(exchanges: &[Exchange]) -> [f64; 2] {
 #[ignore = "long"]
 async fn every_workload_sends_exactly_what_its_policy_allows() {
     let stores = [Store::start(&["--nodes", "1"]), Store::start(&["--nodes", "3", "--store", "quorum"])];
-    let check = async |description: &'static Description| {
+    let check = async |description: &'static Descriptor| {
         let store = &stores[usize::from(!description.stores.contains(&"leader"))];
         // A cap that is never reached keeps the large items out.
         let caps = Arc::new(Caps::new(None, Some(1 << 40), None));

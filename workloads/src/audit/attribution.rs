@@ -13,7 +13,6 @@ use super::guarantee::Guarantee;
 
 /// What a finding means for an audit.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Attribution {
     /// The cause that it is grouped under.
     pub cause: Cause,

@@ -34,8 +34,7 @@ macro_rules! causes {
         /// A kind of defect. The most severe sorts first: damaged data, then wrong reads, then the rest.
         /// [`Cause::Requests`] is outside this order.
         #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-        #[non_exhaustive]
-        pub enum Cause {
+                pub enum Cause {
             $(#[doc = $summary] $cause),*
         }
 

@@ -19,7 +19,7 @@ pub struct Guarantee {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::audit::GUARANTEES;
+    use crate::registry::GUARANTEES;
 
     #[test]
     fn the_docs_list_every_guarantee_and_cause() {

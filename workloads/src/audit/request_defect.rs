@@ -150,7 +150,7 @@ impl RequestDefect {
 #[cfg(test)]
 mod tests {
     use super::writes;
-    use crate::audit::GUARANTEES;
+    use crate::registry::GUARANTEES;
 
     #[test]
     fn the_writes_of_every_other_workload_are_known() {

@@ -53,11 +53,9 @@ use self::generator::{ApiGenerator, Settings, invocation_of, table_name};
 use self::live_tables::LiveTables;
 use self::selection::{Selection, Server};
 use self::tables::{PLAIN, STRINGS};
-use crate::case_plan::CasePlan;
 use crate::descriptor::prelude::*;
 use crate::set_up::features::{FeatureSupport, Features};
 use crate::tables::Tracker;
-use crate::workload::Options;
 
 /// The further tables of `api`, so that several cases can run at once. With the canary and a replacement, that makes twelve.
 const COPIES: [&str; 4] = [PLAIN, PLAIN, PLAIN, STRINGS];
@@ -74,85 +72,83 @@ pub const REMOTE_SESSIONS: usize = 2;
 const PARTIQL: [&str; 4] = ["PartiQLDelete", "PartiQLInsert", "PartiQLSelect", "PartiQLUpdate"];
 
 pub(crate) static API: Descriptor = Descriptor {
-    description: Description {
-        name: "api",
-        about: "Generated requests from the whole API, one client to a table: each response must be DynamoDB's",
-        stores: &["leader"],
-        model: "api",
-        promises: &["dynamodb-region", "dynamodb-exact"],
-        needs: table_and!["PutItem", "DeleteItem", "GetItem", "Scan"],
-        lags: false,
-    },
+    name: "api",
+    about: "Generated requests from the whole API, one client to a table: each response must be DynamoDB's",
+    stores: &["leader"],
+    model: "api",
+    promises: &["dynamodb-region", "dynamodb-exact"],
+    needs: table_and!["PutItem", "DeleteItem", "GetItem", "Scan"],
+    lags: false,
     scenario: Scenario { functions: &["PutItem", "Scan"], races: false, checks: model_checks },
-    promised: &[
-        promised::leader(
-            "dynamodb-region",
-            "each request has the effect and the response that DynamoDB's has",
-        ),
-        promised::ONE_REGION,
-    ],
-    dynamodb: |shape, options| Box::new(Generated::new(&API, shape, options, logical_tables(options))),
-    tables: TableKind::Generated { has_indexes: true },
-    actions: &[
-        "UpdateItem",
-        "Query",
-        "BatchGetItem",
-        "BatchWriteItem",
-        "ConditionCheckItem",
-        "UpdateTable",
-        "DescribeStream",
-        "GetShardIterator",
-        "GetRecords",
-        PARTIQL[0],
-        PARTIQL[1],
-        PARTIQL[2],
-        PARTIQL[3],
-    ],
-    cost: |_| {
-        Cost::new(spending(1.3, 1.5, 0.1, 0.7), tables::schemas().len() as f64, spending(6.0, 0.0, 0.0, 3.0))
-    },
-    contribution: Contribution { ok: 0.9, contended: 0.0 },
-    footprint: Footprint { disk_bytes: 4_950, memory_bytes: 8_000, has_checks_across_keys: false },
-    audit: Some(Audited {
-        position: 21,
-        statement: "with one client, each request has the documented effect and response",
-        source: "API Reference, and Developer Guide, Using expressions in DynamoDB",
-        causes: &[Cause::Requests],
+    dynamodb: Some(DynamoDb {
+        create: |shape| Box::new(Generated::new(&API, shape, logical_tables(shape))),
+        promised: &[
+            promised::leader(
+                "dynamodb-region",
+                "each request has the effect and the response that DynamoDB's has",
+            ),
+            promised::ONE_REGION,
+        ],
+        tables: TableKind::Generated { has_indexes: true },
+        actions: &[
+            "UpdateItem",
+            "Query",
+            "BatchGetItem",
+            "BatchWriteItem",
+            "ConditionCheckItem",
+            "UpdateTable",
+            "DescribeStream",
+            "GetShardIterator",
+            "GetRecords",
+            PARTIQL[0],
+            PARTIQL[1],
+            PARTIQL[2],
+            PARTIQL[3],
+        ],
+        cost: |_| {
+            Cost::new(
+                spending(1.3, 1.5, 0.1, 0.7),
+                tables::schemas().len() as f64,
+                spending(6.0, 0.0, 0.0, 3.0),
+            )
+        },
+        contribution: Contribution { ok: 0.9, contended: 0.0 },
+        footprint: Footprint { disk_bytes: 4_950, memory_bytes: 8_000, has_checks_across_keys: false },
+        audit: Some(Audited {
+            position: 21,
+            statement: "with one client, each request has the documented effect and response",
+            source: "API Reference, and Developer Guide, Using expressions in DynamoDB",
+            causes: &[Cause::Requests],
+        }),
     }),
     external: None,
 };
 
 pub(crate) static API_CONCURRENT: Descriptor = Descriptor {
-    description: Description {
-        name: "api-concurrent",
-        about: "Generated updates, conditions and reads on a few shared items: linearizable against a model of DynamoDB",
-        stores: &["leader"],
-        model: "api-concurrent",
-        promises: &["linearizable", "dynamodb-region"],
-        needs: table_and!["PutItem", "UpdateItem", "DeleteItem", "GetItem"],
-        lags: false,
-    },
+    name: "api-concurrent",
+    about: "Generated updates, conditions and reads on a few shared items: linearizable against a model of DynamoDB",
+    stores: &["leader"],
+    model: "api-concurrent",
+    promises: &["linearizable", "dynamodb-region"],
+    needs: table_and!["PutItem", "UpdateItem", "DeleteItem", "GetItem"],
+    lags: false,
     scenario: Scenario { functions: &["UpdateItem", "GetItem"], races: false, checks: model_checks },
-    promised: promised::ITEMS,
-    dynamodb: |shape, options| Box::new(Generated::new(&API_CONCURRENT, shape, options, tables::shared())),
-    tables: TableKind::Generated { has_indexes: false },
-    actions: &PARTIQL,
-    cost: |load| {
-        let items = load.clients / CLIENTS_PER_ITEM as f64
-            + load.operations / load.ops_per_key.min(REQUESTS_PER_ITEM as f64);
-        Cost::new(spending(1.0, 0.6, 0.12, 0.25), items, spending(1.0, 0.0, 0.0, 1.0))
-    },
-    contribution: Contribution { ok: 0.8, contended: 0.0 },
-    footprint: Footprint { disk_bytes: 540, memory_bytes: 3_100, has_checks_across_keys: false },
-    audit: None,
+    dynamodb: Some(DynamoDb {
+        create: |shape| Box::new(Generated::new(&API_CONCURRENT, shape, tables::shared())),
+        promised: promised::ITEMS,
+        tables: TableKind::Generated { has_indexes: false },
+        actions: &PARTIQL,
+        cost: |load| {
+            let items = load.clients / CLIENTS_PER_ITEM as f64
+                + load.operations / load.ops_per_key.min(REQUESTS_PER_ITEM as f64);
+            Cost::new(spending(1.0, 0.6, 0.12, 0.25), items, spending(1.0, 0.0, 0.0, 1.0))
+        },
+        contribution: Contribution { ok: 0.8, contended: 0.0 },
+        footprint: Footprint { disk_bytes: 540, memory_bytes: 3_100, has_checks_across_keys: false },
+        audit: None,
+    }),
     external: None,
 };
-
-/// The same options, with this plan for the workload `api`.
-#[must_use]
-pub fn with_cases(options: Options, cases: CasePlan) -> Options {
-    Options { cases, ..options }
-}
 
 /// The ids of the sweep's cases, in running order.
 pub fn sweep_ids() -> impl Iterator<Item = &'static str> {
@@ -178,14 +174,14 @@ pub fn sweep_operations(selected: Option<&BTreeSet<String>>) -> f64 {
     cases.map(|case| case.steps.len()).sum::<usize>() as f64 * OPERATIONS_PER_STEP
 }
 
-fn sessions(options: &Options) -> usize {
-    options.cases.concurrency.unwrap_or(if options.is_remote { REMOTE_SESSIONS } else { LOCAL_SESSIONS })
+fn sessions(shape: &Shape) -> usize {
+    shape.cases.concurrency.unwrap_or(if shape.is_remote { REMOTE_SESSIONS } else { LOCAL_SESSIONS })
 }
 
 /// The logical tables of `api`. A remote endpoint gets copies only if it can use them, since each takes long to create.
-fn logical_tables(options: &Options) -> Vec<Schema> {
+fn logical_tables(shape: &Shape) -> Vec<Schema> {
     let schemas = tables::schemas();
-    let has_copies = !options.is_remote || sessions(options) > REMOTE_SESSIONS;
+    let has_copies = !shape.is_remote || sessions(shape) > REMOTE_SESSIONS;
     let copies = COPIES
         .iter()
         .filter(|_| has_copies)
@@ -212,8 +208,8 @@ struct Generated {
 }
 
 impl Generated {
-    fn new(descriptor: &'static Descriptor, shape: &Shape, options: &Options, logical: Vec<Schema>) -> Self {
-        let workload = descriptor.name();
+    fn new(descriptor: &'static Descriptor, shape: &Shape, logical: Vec<Schema>) -> Self {
+        let workload = descriptor.name;
         let namespace = format!("{}{workload}", shape.tables.prefix);
         let numbered = logical.into_iter().enumerate();
         let tables: Vec<_> = numbered
@@ -226,11 +222,11 @@ impl Generated {
             workload,
             first: shape.tables.defined(workload, &tables[0].1),
             settings: Settings {
-                plan: options.cases.clone(),
+                plan: shape.cases.clone(),
                 namespace,
                 tables,
-                sessions: sessions(options),
-                server: Server { is_remote: options.is_remote, missing_operations: BTreeSet::new() },
+                sessions: sessions(shape),
+                server: Server { is_remote: shape.is_remote, missing_operations: BTreeSet::new() },
                 has_unit_caps: false,
                 is_near_cap: Arc::default(),
             },
@@ -244,7 +240,7 @@ impl Generated {
     }
 
     fn has_cases(&self) -> bool {
-        self.workload == API.name()
+        self.workload == API.name
     }
 
     async fn replace(&self, client: &Client, schema: &Schema, retired: &[Text]) -> Answer<Value> {
@@ -322,14 +318,14 @@ fn unsendable(why: String) -> Answer<Value> {
 }
 
 #[async_trait]
-impl Binding for Generated {
+impl Workload for Generated {
     fn table(&self) -> &Table {
         &self.first
     }
 
-    async fn set_up(&mut self, client: &Client) -> Result<(), PrepareError> {
+    async fn set_up(&mut self, client: &Client) -> Result<(), SetUpError> {
         if !self.table().is_own() {
-            return Err(PrepareError::untestable(client, self.workload, "it needs tables of its own"));
+            return Err(SetUpError::untestable(client, self.workload, "it needs tables of its own"));
         }
 
         self.tracker = Tracker::current();
@@ -349,7 +345,7 @@ impl Binding for Generated {
     }
 
     /// Records the tables as they were created, for the model.
-    async fn probe(&mut self, _: &Client, journal: &dyn Journal) -> Result<Vec<Note>, PrepareError> {
+    async fn probe(&mut self, _: &Client, journal: &dyn Journal) -> Result<Vec<Note>, SetUpError> {
         let Settings { plan, tables, server, .. } = &self.settings;
         for (at, (_, schema)) in tables.iter().enumerate() {
             let request = Arc::new(Call::CreateTable(schema.clone()).into());
@@ -378,9 +374,9 @@ impl Binding for Generated {
         support
     }
 
-    fn generator(&self, shape: &Shape, deadline: Deadline) -> Box<dyn Generator> {
+    fn generator(&self, shape: &Shape) -> Box<dyn Generator> {
         if self.has_cases() {
-            return Box::new(ApiGenerator::new(&self.settings, shape.seed, deadline));
+            return Box::new(ApiGenerator::new(&self.settings, shape.seed, shape.catch_up));
         }
 
         let schemas: Vec<_> = self.settings.tables.iter().map(|(_, schema)| schema.clone()).collect();

@@ -30,28 +30,28 @@ use list_storage::{Action, Operand, Storage};
 use transactions::AppendGenerator;
 
 pub(crate) static LIST_APPEND: Descriptor = Descriptor {
-    description: Description {
-        name: "list-append",
-        about: "Transactions that append to lists or read several; some are retried with the same ClientRequestToken",
-        stores: &["leader"],
-        model: "list-append",
-        promises: ISOLATION,
-        needs: table_and!["GetItem", "UpdateItem", "TransactWriteItems", "TransactGetItems"],
-        lags: false,
-    },
+    name: "list-append",
+    about: "Transactions that append to lists or read several; some are retried with the same ClientRequestToken",
+    stores: &["leader"],
+    model: "list-append",
+    promises: ISOLATION,
+    needs: table_and!["GetItem", "UpdateItem", "TransactWriteItems", "TransactGetItems"],
+    lags: false,
     scenario: Scenario { functions: &["txn"], races: true, checks: model_checks },
-    promised: promised::TRANSACTIONS,
-    dynamodb: |shape, _| Box::new(Lists::new(LIST_APPEND.name(), Storage::Whole, shape)),
-    tables: TableKind::Plain { carries_keys: false },
-    actions: &["ConditionCheckItem"],
-    cost,
-    contribution: Contribution { ok: 0.6, contended: 0.04 },
-    footprint: Footprint { disk_bytes: 490, memory_bytes: 1_400, has_checks_across_keys: false },
-    audit: Some(Audited {
-        position: 11,
-        statement: "transactions are serializable, and retries with the same ClientRequestToken are idempotent",
-        source: Audited::TRANSACTIONS,
-        causes: &[Cause::Isolation, Cause::Tokens],
+    dynamodb: Some(DynamoDb {
+        create: |shape| Box::new(Lists::new(LIST_APPEND.name, Storage::Whole, shape)),
+        promised: promised::TRANSACTIONS,
+        tables: TableKind::Plain { carries_keys: false },
+        actions: &["ConditionCheckItem"],
+        cost,
+        contribution: Contribution { ok: 0.6, contended: 0.04 },
+        footprint: Footprint { disk_bytes: 490, memory_bytes: 1_400, has_checks_across_keys: false },
+        audit: Some(Audited {
+            position: 11,
+            statement: "transactions are serializable, and retries with the same ClientRequestToken are idempotent",
+            source: Audited::TRANSACTIONS,
+            causes: &[Cause::Isolation, Cause::Tokens],
+        }),
     }),
     external: Some(External {
         position: 5,
@@ -63,28 +63,28 @@ pub(crate) static LIST_APPEND: Descriptor = Descriptor {
 };
 
 pub(crate) static RING: Descriptor = Descriptor {
-    description: Description {
-        name: "ring",
-        about: "List-append transactions on a few hot items: each item keeps only the length and the last elements of its list",
-        stores: &["leader"],
-        model: "list-append",
-        promises: ISOLATION,
-        needs: table_and!["GetItem", "UpdateItem", "TransactWriteItems", "TransactGetItems"],
-        lags: false,
-    },
+    name: "ring",
+    about: "List-append transactions on a few hot items: each item keeps only the length and the last elements of its list",
+    stores: &["leader"],
+    model: "list-append",
+    promises: ISOLATION,
+    needs: table_and!["GetItem", "UpdateItem", "TransactWriteItems", "TransactGetItems"],
+    lags: false,
     scenario: Scenario { functions: &["txn"], races: true, checks: model_checks },
-    promised: promised::TRANSACTIONS,
-    dynamodb: |shape, _| Box::new(Lists::new(RING.name(), Storage::End, shape)),
-    tables: TableKind::Plain { carries_keys: false },
-    actions: &["ConditionCheckItem"],
-    cost,
-    contribution: Contribution { ok: 0.6, contended: 0.04 },
-    footprint: Footprint { disk_bytes: 510, memory_bytes: 2_400, has_checks_across_keys: false },
-    audit: Some(Audited {
-        position: 12,
-        statement: "transactions are serializable under heavy contention",
-        source: Audited::TRANSACTIONS,
-        causes: &[Cause::Isolation],
+    dynamodb: Some(DynamoDb {
+        create: |shape| Box::new(Lists::new(RING.name, Storage::End, shape)),
+        promised: promised::TRANSACTIONS,
+        tables: TableKind::Plain { carries_keys: false },
+        actions: &["ConditionCheckItem"],
+        cost,
+        contribution: Contribution { ok: 0.6, contended: 0.04 },
+        footprint: Footprint { disk_bytes: 510, memory_bytes: 2_400, has_checks_across_keys: false },
+        audit: Some(Audited {
+            position: 12,
+            statement: "transactions are serializable under heavy contention",
+            source: Audited::TRANSACTIONS,
+            causes: &[Cause::Isolation],
+        }),
     }),
     external: None,
 };
@@ -322,12 +322,12 @@ fn of_both<T>(one: Answer<T>, other: Answer<T>) -> Answer<T> {
 }
 
 #[async_trait]
-impl Binding for Lists {
+impl Workload for Lists {
     fn table(&self) -> &Table {
         &self.table
     }
 
-    async fn set_up(&mut self, client: &Client) -> Result<(), PrepareError> {
+    async fn set_up(&mut self, client: &Client) -> Result<(), SetUpError> {
         self.table.create(client).await?;
         let partition = self.table.partition("probe").into_owned();
         let step = ListStep { list: Value::Null, partition, work: Action::Append(1) };
@@ -342,7 +342,7 @@ impl Binding for Lists {
         Ok(())
     }
 
-    fn generator(&self, shape: &Shape, _deadline: Deadline) -> Box<dyn Generator> {
+    fn generator(&self, shape: &Shape) -> Box<dyn Generator> {
         Box::new(AppendGenerator::new(shape, self.kept, self.returns_lists))
     }
 

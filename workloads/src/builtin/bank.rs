@@ -34,44 +34,46 @@ use openings::{Openings, SPARE_BANKS};
 use transfers::{BankGenerator, LIFE, OPENING};
 
 pub(crate) static BANK: Descriptor = Descriptor {
-    description: Description {
-        name: "bank",
-        about: "Transfers between accounts by transactions of two items, totals by transaction and by Query",
-        stores: &["leader"],
-        model: "bank",
-        promises: BANK_PROMISES,
-        needs: table_and!["PutItem", "Query", "TransactWriteItems", "TransactGetItems"],
-        lags: false,
-    },
+    name: "bank",
+    about: "Transfers between accounts by transactions of two items, totals by transaction and by Query",
+    stores: &["leader"],
+    model: "bank",
+    promises: BANK_PROMISES,
+    needs: table_and!["PutItem", "Query", "TransactWriteItems", "TransactGetItems"],
+    lags: false,
     scenario: Scenario { functions: &["transfer", "read"], races: true, checks },
-    promised: promised::TRANSACTIONS,
-    dynamodb: |shape, options| Box::new(Banks::new(shape, options.promise.clone())),
-    tables: TableKind::Plain { carries_keys: false },
-    actions: &["UpdateItem"],
-    cost,
-    contribution: Contribution { ok: 0.4, contended: 0.04 },
-    footprint: Footprint { disk_bytes: 1_290, memory_bytes: 4_700, has_checks_across_keys: false },
-    audit: Some(Audited {
-        position: 10,
-        statement: "a transaction is applied and read atomically",
-        source: Audited::TRANSACTIONS,
-        causes: &[Cause::Atomicity],
+    dynamodb: Some(DynamoDb {
+        create: |shape| Box::new(Banks::new(shape)),
+        promised: promised::TRANSACTIONS,
+        tables: TableKind::Plain { carries_keys: false },
+        actions: &["UpdateItem"],
+        cost,
+        contribution: Contribution { ok: 0.4, contended: 0.04 },
+        footprint: Footprint { disk_bytes: 1_290, memory_bytes: 4_700, has_checks_across_keys: false },
+        audit: Some(Audited {
+            position: 10,
+            statement: "a transaction is applied and read atomically",
+            source: Audited::TRANSACTIONS,
+            causes: &[Cause::Atomicity],
+        }),
     }),
     external: Some(External {
         position: 4,
         object: Object::Accounts,
         needs: &["write", "transfer", "balances"],
         promises: BANK_PROMISES,
-        generator: |shape| external_generator(shape, None),
+        generator: external_generator,
     }),
 };
 
-pub(crate) fn external_generator(shape: &Shape, promise: Option<&str>) -> Box<dyn Generator> {
-    Box::new(BankGenerator::new(Openings::new(Accounts::new(shape)), shape.seed).against(promise))
+fn external_generator(shape: &Shape) -> Box<dyn Generator> {
+    Box::new(
+        BankGenerator::new(Openings::new(Accounts::new(shape)), shape.seed).against(shape.promise.as_deref()),
+    )
 }
 
-/// The runs of earlier releases have one bank, whose openings are not recorded.
-fn checks(_: &Description, shape: &Shape, promise: &str) -> Vec<Box<dyn Check>> {
+/// The initial balances serve a history that records no openings. It has one bank.
+fn checks(_: &Descriptor, shape: &Shape, promise: &str) -> Vec<Box<dyn Check>> {
     let names = Accounts::new(shape);
     let accounts = names.of_bank(Bank { number: 0, size: names.per_bank });
     let initial = accounts.into_iter().map(|name| (name, INITIAL_BALANCE)).collect_tree();
@@ -117,7 +119,6 @@ struct Banks {
     /// As the probes have left them.
     openings: Openings,
     tokens: RequestTokens,
-    promise: Option<String>,
 }
 
 #[derive(Serialize)]
@@ -150,8 +151,8 @@ impl Account {
 }
 
 impl Banks {
-    fn new(shape: &Shape, promise: Option<String>) -> Self {
-        let table = shape.tables.table(BANK.name(), true, Some(Layout::Account));
+    fn new(shape: &Shape) -> Self {
+        let table = shape.tables.table(BANK.name, true, Some(Layout::Account));
         let accounts = Accounts::new(shape);
         Self {
             tokens: RequestTokens::new(&table),
@@ -159,7 +160,6 @@ impl Banks {
             accounts,
             opened: OpenedAccounts::new(shape),
             openings: Openings::new(accounts),
-            promise,
         }
     }
 
@@ -238,15 +238,15 @@ fn balances(items: Vec<Item>) -> Value {
 }
 
 #[async_trait]
-impl Binding for Banks {
+impl Workload for Banks {
     fn table(&self) -> &Table {
         &self.table
     }
 
     /// Tries both kinds of transaction, on accounts that belong to no bank.
-    async fn set_up(&mut self, client: &Client) -> Result<(), PrepareError> {
+    async fn set_up(&mut self, client: &Client) -> Result<(), SetUpError> {
         self.table.create(client).await?;
-        let retrier = Retrier::new(client, BANK.name());
+        let retrier = Retrier::new(client, BANK.name);
         let accounts = ["probe0", "probe1"]
             .map(|name| Account { branch: self.table.partition(name).into_owned(), name: name.to_owned() });
         for account in &accounts {
@@ -263,7 +263,7 @@ impl Binding for Banks {
     }
 
     /// Opens the first bank, so that even a short load begins with transfers. If that fails, the load opens another.
-    async fn probe(&mut self, client: &Client, journal: &dyn Journal) -> Result<Vec<Note>, PrepareError> {
+    async fn probe(&mut self, client: &Client, journal: &dyn Journal) -> Result<Vec<Note>, SetUpError> {
         for _ in 0..self.accounts.per_bank {
             let Some(opening) = self.openings.next() else { break };
             journal.begin(&opening);
@@ -278,8 +278,8 @@ impl Binding for Banks {
         Ok(Vec::new())
     }
 
-    fn generator(&self, shape: &Shape, _deadline: Deadline) -> Box<dyn Generator> {
-        Box::new(BankGenerator::new(self.openings.clone(), shape.seed).against(self.promise.as_deref()))
+    fn generator(&self, shape: &Shape) -> Box<dyn Generator> {
+        Box::new(BankGenerator::new(self.openings.clone(), shape.seed).against(shape.promise.as_deref()))
     }
 
     async fn invoke(&self, client: &Client, node: usize, op: &Invocation) -> Completion {

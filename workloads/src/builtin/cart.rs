@@ -19,28 +19,28 @@ use crate::generator::{ElementsGenerator, REPLICA_READ, Share, Through};
 use crate::operations::replicas;
 
 pub(crate) static CART: Descriptor = Descriptor {
-    description: Description {
-        name: "cart",
-        about: "Shopping carts: read with all siblings, merged by union, written back in the context of the read",
-        stores: &["quorum"],
-        model: "cart",
-        promises: &["eventual"],
-        needs: table_and!["GetItem", "PutItem"],
-        lags: false,
-    },
+    name: "cart",
+    about: "Shopping carts: read with all siblings, merged by union, written back in the context of the read",
+    stores: &["quorum"],
+    model: "cart",
+    promises: &["eventual"],
+    needs: table_and!["GetItem", "PutItem"],
+    lags: false,
     scenario: Scenario {
         functions: &["add", "remove", "read", REPLICA_READ],
         races: true,
         checks: model_checks,
     },
-    promised: &[NO_SIBLINGS, NO_REPAIR, NO_HINT, CONVERGES, EVENTUAL_READS],
-    dynamodb: |shape, _| Box::new(Carts::new(shape)),
-    tables: TableKind::Plain { carries_keys: false },
-    actions: &[],
-    cost: |load| Cost::new(spending(1.65, 0.65, 0.0, 0.5), load.pool(80.0), load.final_read(1.0, 0.5)),
-    contribution: Contribution { ok: 1.0, contended: 0.1 },
-    footprint: Footprint { disk_bytes: 410, memory_bytes: 1_500, has_checks_across_keys: false },
-    audit: None,
+    dynamodb: Some(DynamoDb {
+        create: |shape| Box::new(Carts::new(shape)),
+        promised: &[NO_SIBLINGS, NO_REPAIR, NO_HINT, CONVERGES, EVENTUAL_READS],
+        tables: TableKind::Plain { carries_keys: false },
+        actions: &[],
+        cost: |load| Cost::new(spending(1.65, 0.65, 0.0, 0.5), load.pool(80.0), load.final_read(1.0, 0.5)),
+        contribution: Contribution { ok: 1.0, contended: 0.1 },
+        footprint: Footprint { disk_bytes: 410, memory_bytes: 1_500, has_checks_across_keys: false },
+        audit: None,
+    }),
     external: None,
 };
 
@@ -71,7 +71,7 @@ struct Cart<'a> {
 
 impl Carts {
     pub(crate) fn new(shape: &Shape) -> Self {
-        Self { table: shape.tables.table(CART.name(), false, Some(Layout::Cart)) }
+        Self { table: shape.tables.table(CART.name, false, Some(Layout::Cart)) }
     }
 
     async fn get(&self, client: &Client, node: usize, cart: &str, ask: &Ask<'_>) -> Answer<GetOutput> {
@@ -143,21 +143,21 @@ fn merged(got: &GetOutput) -> Vec<Value> {
 }
 
 #[async_trait]
-impl Binding for Carts {
+impl Workload for Carts {
     fn table(&self) -> &Table {
         &self.table
     }
 
-    async fn set_up(&mut self, client: &Client) -> Result<(), PrepareError> {
+    async fn set_up(&mut self, client: &Client) -> Result<(), SetUpError> {
         self.table.create(client).await?;
-        if replicas::probe(client, CART.name(), &self.table).await? == Through::Replicas {
+        if replicas::probe(client, CART.name, &self.table).await? == Through::Replicas {
             return Ok(());
         }
         let why = "it keeps no versions, so one of two concurrent adds would legitimately be lost";
-        Err(PrepareError::unsupported(client, CART.name(), why))
+        Err(SetUpError::unsupported(client, CART.name, why))
     }
 
-    fn generator(&self, shape: &Shape, _deadline: Deadline) -> Box<dyn Generator> {
+    fn generator(&self, shape: &Shape) -> Box<dyn Generator> {
         Box::new(ElementsGenerator::new(shape, SHARE, LIFE, false, Through::Replicas))
     }
 

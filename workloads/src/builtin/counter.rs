@@ -16,31 +16,31 @@ use crate::set_up::features::{self, Feature, FeatureSupport, Features, NO_IMAGE}
 use increments::CounterGenerator;
 
 pub(crate) static COUNTER: Descriptor = Descriptor {
-    description: Description {
-        name: "counter",
-        about: "Concurrent increments of counters, by ADD and by SET",
-        stores: &["leader"],
-        model: "counter",
-        promises: &["linearizable", "dynamodb-region"],
-        needs: table_and!["GetItem", "UpdateItem"],
-        lags: false,
-    },
+    name: "counter",
+    about: "Concurrent increments of counters, by ADD and by SET",
+    stores: &["leader"],
+    model: "counter",
+    promises: &["linearizable", "dynamodb-region"],
+    needs: table_and!["GetItem", "UpdateItem"],
+    lags: false,
     scenario: Scenario { functions: &["add", "read"], races: true, checks: model_checks },
-    promised: promised::ITEMS,
-    dynamodb: |shape, _| Box::new(Counters::new(shape)),
-    tables: TableKind::Plain { carries_keys: false },
-    actions: &[],
-    cost: |load| {
-        let counters = load.keys + load.operations / 150.0;
-        Cost::new(spending(1.0, 0.6, 0.0, 0.4), counters, load.final_read(1.0, 1.0))
-    },
-    contribution: Contribution { ok: 1.0, contended: 0.14 },
-    footprint: Footprint { disk_bytes: 280, memory_bytes: 700, has_checks_across_keys: false },
-    audit: Some(Audited {
-        position: 4,
-        statement: "concurrent increments are atomic: none is lost, and each returns the value it found",
-        source: "Developer Guide, Working with items: atomic counters",
-        causes: &[Cause::Counters],
+    dynamodb: Some(DynamoDb {
+        create: |shape| Box::new(Counters::new(shape)),
+        promised: promised::ITEMS,
+        tables: TableKind::Plain { carries_keys: false },
+        actions: &[],
+        cost: |load| {
+            let counters = load.keys + load.operations / 150.0;
+            Cost::new(spending(1.0, 0.6, 0.0, 0.4), counters, load.final_read(1.0, 1.0))
+        },
+        contribution: Contribution { ok: 1.0, contended: 0.14 },
+        footprint: Footprint { disk_bytes: 280, memory_bytes: 700, has_checks_across_keys: false },
+        audit: Some(Audited {
+            position: 4,
+            statement: "concurrent increments are atomic: none is lost, and each returns the value it found",
+            source: "Developer Guide, Working with items: atomic counters",
+            causes: &[Cause::Counters],
+        }),
     }),
     external: Some(External {
         position: 3,
@@ -68,7 +68,7 @@ pub(crate) struct Counters {
 
 impl Counters {
     pub(crate) fn new(shape: &Shape) -> Self {
-        let table = shape.tables.table(COUNTER.name(), false, Some(Layout::Counter));
+        let table = shape.tables.table(COUNTER.name, false, Some(Layout::Counter));
         Self { table, features: Features::default(), creation: ItemCreation::default() }
     }
 
@@ -95,21 +95,21 @@ impl Counters {
         client: &Client,
         via: Option<&str>,
         expects_item: bool,
-    ) -> Result<(), PrepareError> {
+    ) -> Result<(), SetUpError> {
         let partition = self.table.partition(PROBE);
         let update = UpdateItem { return_values: None, ..self.addition(&partition, via, &PROBE_VALUES) };
-        let retrier = Retrier::new(client, COUNTER.name());
+        let retrier = Retrier::new(client, COUNTER.name);
         self.creation.set_up(client, &retrier, &self.table, &update, expects_item).await.map(drop)
     }
 
     /// Finds out whether an increment of an existing item returns its old image.
-    async fn probe_images(&self, client: &Client) -> Result<Features, PrepareError> {
+    async fn probe_images(&self, client: &Client) -> Result<Features, SetUpError> {
         let partition = self.table.partition(PROBE);
         let update = self.addition(&partition, Some(BY_SET), &PROBE_VALUES);
         let mut features = Features::default();
         for _ in 0..TRIES {
             let send = || client.send(client.home(), &update);
-            let response = features::response(client, COUNTER.name(), Feature::OldImages, send).await?;
+            let response = features::response(client, COUNTER.name, Feature::OldImages, send).await?;
             features.record(Feature::OldImages, response.as_ref().err().cloned());
             let Ok(written) = response else { return Ok(features) };
 
@@ -133,12 +133,12 @@ fn sum(item: Option<&Item>) -> Value {
 }
 
 #[async_trait]
-impl Binding for Counters {
+impl Workload for Counters {
     fn table(&self) -> &Table {
         &self.table
     }
 
-    async fn set_up(&mut self, client: &Client) -> Result<(), PrepareError> {
+    async fn set_up(&mut self, client: &Client) -> Result<(), SetUpError> {
         self.table.create(client).await?;
         self.probe_increment(client, None, false).await?;
         let mut features = self.probe_images(client).await?;
@@ -151,7 +151,7 @@ impl Binding for Counters {
         Ok(())
     }
 
-    async fn probe(&mut self, client: &Client, journal: &dyn Journal) -> Result<Vec<Note>, PrepareError> {
+    async fn probe(&mut self, client: &Client, journal: &dyn Journal) -> Result<Vec<Note>, SetUpError> {
         let (update, op) = (self.addition("", None, &PROBE_VALUES), invocation("add", 1.into()));
         self.creation.probe(client, journal, &self.table, &update, op).await;
         Ok(self.features.notes())
@@ -161,7 +161,7 @@ impl Binding for Counters {
         self.features.support()
     }
 
-    fn generator(&self, shape: &Shape, _deadline: Deadline) -> Box<dyn Generator> {
+    fn generator(&self, shape: &Shape) -> Box<dyn Generator> {
         Box::new(CounterGenerator::new(shape))
     }
 

@@ -17,49 +17,48 @@ use crate::tables::Replicated;
 use generator::GlobalGenerator;
 
 pub(crate) static GLOBAL_TABLE: Descriptor = Descriptor {
-    description: Description {
-        name: "global-table",
-        about: "Short-lived registers in a global table: some written by one region, the others by all at once",
-        stores: &["leader"],
-        model: "global-table",
-        promises: &["dynamodb-global"],
-        needs: &[
-            "CreateTable",
-            "DescribeTable",
-            "UpdateTable",
-            "DeleteTable",
-            "GetItem",
-            "PutItem",
-            "DeleteItem",
-        ],
-        lags: false,
-    },
-    // Its races are between regions, within the replication lag, and need not overlap in time.
-    scenario: Scenario { functions: &["read", "write", FINAL_READ], races: false, checks: model_checks },
-    promised: &[
-        promised::leader("dynamodb-global", "regions replicate asynchronously, and the last writer wins"),
-        promised::endpoint(
-            "dynamodb-global",
-            "the replicas of a DynamoDB global table converge, and the last writer wins",
-        ),
+    name: "global-table",
+    about: "Short-lived registers in a global table: some written by one region, the others by all at once",
+    stores: &["leader"],
+    model: "global-table",
+    promises: &["dynamodb-global"],
+    needs: &[
+        "CreateTable",
+        "DescribeTable",
+        "UpdateTable",
+        "DeleteTable",
+        "GetItem",
+        "PutItem",
+        "DeleteItem",
     ],
-    dynamodb: |shape, options| {
-        let registers = Registers::blind(GLOBAL_TABLE.name(), shape);
-        Box::new(GlobalTable { registers, regions: Regions::new(&options.regions) })
-    },
-    tables: TableKind::Global,
-    actions: Replicated::ACTIONS,
-    cost: |load| {
-        let final_reads = spending(load.regions, 0.0, 0.0, load.regions);
-        Cost::new(spending(1.0, 0.6 * load.regions, 0.0, 0.4), load.pool(8.0), final_reads)
-    },
-    contribution: Contribution { ok: 1.0, contended: 0.0 },
-    footprint: Footprint { disk_bytes: 330, memory_bytes: 500, has_checks_across_keys: false },
-    audit: Some(Audited {
-        position: 18,
-        statement: "the regions of a global table converge, and lose a write only to a conflicting one",
-        source: Audited::GLOBAL_TABLES,
-        causes: &[Cause::Replication],
+    lags: false,
+    scenario: Scenario { functions: &["read", "write", FINAL_READ], races: false, checks: model_checks },
+    dynamodb: Some(DynamoDb {
+        create: |shape| {
+            let registers = Registers::blind(GLOBAL_TABLE.name, shape);
+            Box::new(GlobalTable { registers, regions: Regions::new(&shape.regions) })
+        },
+        promised: &[
+            promised::leader("dynamodb-global", "regions replicate asynchronously, and the last writer wins"),
+            promised::endpoint(
+                "dynamodb-global",
+                "the replicas of a DynamoDB global table converge, and the last writer wins",
+            ),
+        ],
+        tables: TableKind::Global,
+        actions: Replicated::ACTIONS,
+        cost: |load| {
+            let final_reads = spending(load.regions, 0.0, 0.0, load.regions);
+            Cost::new(spending(1.0, 0.6 * load.regions, 0.0, 0.4), load.pool(8.0), final_reads)
+        },
+        contribution: Contribution { ok: 1.0, contended: 0.0 },
+        footprint: Footprint { disk_bytes: 330, memory_bytes: 500, has_checks_across_keys: false },
+        audit: Some(Audited {
+            position: 18,
+            statement: "the regions of a global table converge, and lose a write only to a conflicting one",
+            source: Audited::GLOBAL_TABLES,
+            causes: &[Cause::Replication],
+        }),
     }),
     external: None,
 };
@@ -70,21 +69,21 @@ pub(crate) struct GlobalTable {
 }
 
 #[async_trait]
-impl Binding for GlobalTable {
+impl Workload for GlobalTable {
     fn table(&self) -> &Table {
         self.registers.table()
     }
 
-    async fn set_up(&mut self, client: &Client) -> Result<(), PrepareError> {
+    async fn set_up(&mut self, client: &Client) -> Result<(), SetUpError> {
         if client.regions().len() < 2 {
             let why = "it needs at least two regions: give --endpoint REGION=URL for each";
-            return Err(PrepareError::untestable(client, GLOBAL_TABLE.name(), why));
+            return Err(SetUpError::untestable(client, GLOBAL_TABLE.name, why));
         }
         self.registers.table().create_global(client, Replicated::Eventually).await
     }
 
-    fn generator(&self, shape: &Shape, deadline: Deadline) -> Box<dyn Generator> {
-        Box::new(GlobalGenerator::new(shape, self.regions.clone(), deadline))
+    fn generator(&self, shape: &Shape) -> Box<dyn Generator> {
+        Box::new(GlobalGenerator::new(shape, self.regions.clone(), shape.catch_up))
     }
 
     async fn invoke(&self, client: &Client, node: usize, op: &Invocation) -> Completion {

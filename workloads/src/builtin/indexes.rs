@@ -26,44 +26,45 @@ use crate::tables::{IndexedBy, add_index, describe};
 use generator::IndexGenerator;
 
 pub(crate) static INDEX: Descriptor = Descriptor {
-    description: Description {
-        name: "index",
-        about: "Items that move within secondary indexes: a local index must be strongly consistent, and global ones must \
+    name: "index",
+    about: "Items that move within secondary indexes: a local index must be strongly consistent, and global ones must \
                 converge, also one that is added under load",
-        stores: &["leader"],
-        model: "register",
-        promises: &["linearizable", "dynamodb-region"],
-        needs: table_and!["PutItem", "DeleteItem", "UpdateItem", "GetItem", "Query", "UpdateTable"],
-        lags: true,
-    },
+    stores: &["leader"],
+    model: "register",
+    promises: &["linearizable", "dynamodb-region"],
+    needs: table_and!["PutItem", "DeleteItem", "UpdateItem", "GetItem", "Query", "UpdateTable"],
+    lags: true,
     scenario: Scenario { functions: &["write", "read", INDEX_READ], races: true, checks },
-    promised: promised::ITEMS,
-    dynamodb: |shape, options| {
-        let mut items = Items::new(&INDEX.description, &MIX, shape);
-        if !adds_index(options.is_remote, options.duration.as_secs_f64()) {
-            let why =
-                format!("AWS needs up to 17 minutes for it; use --time {REMOTE_BACKFILL_MINUTES}m or more");
-            items.features.record_omission(Feature::AddedIndex, Some(Omission::Skipped(why)));
-        }
-        Box::new(Indexes(items))
-    },
-    tables: TableKind::Indexed,
-    actions: &["Scan"],
-    cost: |load| {
-        let items = MIX.items_in(load) + (load.operations / 6.0).min(COLD as f64);
-        // The third index is added after three seconds, and a Scan of an index grows with the items.
-        let added = if adds_index(load.is_remote, load.seconds) { 1.0 - 3.5 / load.seconds } else { 0.0 };
-        let indexes = 2.0 + added.max(0.0);
-        let each = spending(1.7, 0.65 * (1.0 + indexes), 0.0, 1.0 + 0.0007 * items);
-        Cost::new(each, items, load.final_read(0.6, 0.7))
-    },
-    contribution: Contribution { ok: 1.5, contended: 0.03 },
-    footprint: Footprint { disk_bytes: 380, memory_bytes: 2_100, has_checks_across_keys: true },
-    audit: Some(Audited {
-        position: 9,
-        statement: "local secondary indexes are strongly consistent, and global ones eventually consistent",
-        source: "Developer Guide, Improving data access with secondary indexes",
-        causes: &[Cause::Indexes],
+    dynamodb: Some(DynamoDb {
+        create: |shape| {
+            let mut items = Items::new(&INDEX, &MIX, shape);
+            if !adds_index(shape.is_remote, shape.duration.as_secs_f64()) {
+                let why = format!(
+                    "AWS needs up to 17 minutes for it; use --time {REMOTE_BACKFILL_MINUTES}m or more"
+                );
+                items.features.record_omission(Feature::AddedIndex, Some(Omission::Skipped(why)));
+            }
+            Box::new(Indexes(items))
+        },
+        promised: promised::ITEMS,
+        tables: TableKind::Indexed,
+        actions: &["Scan"],
+        cost: |load| {
+            let items = MIX.items_in(load) + (load.operations / 6.0).min(COLD as f64);
+            // The third index is added after three seconds, and a Scan of an index grows with the items.
+            let added = if adds_index(load.is_remote, load.seconds) { 1.0 - 3.5 / load.seconds } else { 0.0 };
+            let indexes = 2.0 + added.max(0.0);
+            let each = spending(1.7, 0.65 * (1.0 + indexes), 0.0, 1.0 + 0.0007 * items);
+            Cost::new(each, items, load.final_read(0.6, 0.7))
+        },
+        contribution: Contribution { ok: 1.5, contended: 0.03 },
+        footprint: Footprint { disk_bytes: 380, memory_bytes: 2_100, has_checks_across_keys: true },
+        audit: Some(Audited {
+            position: 9,
+            statement: "local secondary indexes are strongly consistent, and global ones eventually consistent",
+            source: "Developer Guide, Improving data access with secondary indexes",
+            causes: &[Cause::Indexes],
+        }),
     }),
     external: None,
 };
@@ -84,8 +85,8 @@ pub(crate) static MIX: Mix = Mix {
     ..Mix::DEFAULT
 };
 
-fn checks(description: &Description, shape: &Shape, promise: &str) -> Vec<Box<dyn Check>> {
-    let mut checks = model_checks(description, shape, promise);
+fn checks(descriptor: &Descriptor, shape: &Shape, promise: &str) -> Vec<Box<dyn Check>> {
+    let mut checks = model_checks(descriptor, shape, promise);
     checks.push(Box::new(indexes::Indexes::new(false)));
     // With a bound it is among the checks already.
     if shape.terms.max_staleness.is_none() {
@@ -195,21 +196,18 @@ impl Indexes {
 }
 
 #[async_trait]
-impl Binding for Indexes {
+impl Workload for Indexes {
     fn table(&self) -> &Table {
         &self.0.table
     }
 
     /// Creates the table with both indexes, or else with the one that the server accepts.
-    async fn set_up(&mut self, client: &Client) -> Result<(), PrepareError> {
+    async fn set_up(&mut self, client: &Client) -> Result<(), SetUpError> {
         self.0.table.set_indexes(&[LOCAL, GLOBAL]);
         let Err(error) = self.0.set_up(client).await else { return Ok(()) };
         let reason = match &error {
-            PrepareError::Limited { limitation, reason, .. } => format!("{reason}{}", limitation.suffix()),
-            PrepareError::Other(
-                SetUpError::Refused { reason, .. } | SetUpError::Unsupported { reason, .. },
-            ) => reason.clone(),
-            PrepareError::Other(_) => return Err(error),
+            SetUpError::Refused { reason, .. } | SetUpError::Unsupported { reason, .. } => reason.clone(),
+            _ => return Err(error),
         };
         for (indexes, missing) in [(&[GLOBAL], Feature::LocalIndex), (&[LOCAL], Feature::GlobalIndex)] {
             self.0.table.set_indexes(indexes);
@@ -221,7 +219,7 @@ impl Binding for Indexes {
         Err(error)
     }
 
-    async fn probe(&mut self, client: &Client, journal: &dyn Journal) -> Result<Vec<Note>, PrepareError> {
+    async fn probe(&mut self, client: &Client, journal: &dyn Journal) -> Result<Vec<Note>, SetUpError> {
         use Feature::{
             DescendingQuery, GlobalIndex, IndexRange, IndexScan, LocalIndex, ParallelScan, ScanFilter,
         };
@@ -238,7 +236,7 @@ impl Binding for Indexes {
             (ParallelScan, &[GlobalIndex, IndexScan], scan),
             (ScanFilter, &[GlobalIndex, IndexScan], scan),
         ];
-        let name = INDEX.name();
+        let name = INDEX.name;
         for (feature, needs, read) in probes {
             if needs.iter().all(|needed| self.0.features.has(*needed)) {
                 let send = || self.send(client, client.home(), read, Options::PLAIN.with(feature));
@@ -250,7 +248,7 @@ impl Binding for Indexes {
         if !self.0.features.has(LocalIndex) && !self.0.features.has(GlobalIndex) {
             let notes: Vec<_> = notes.iter().map(Note::to_string).collect();
             let why = format!("it rejects Query on an index; {}", notes.join("; "));
-            return Err(PrepareError::unsupported(client, name, why));
+            return Err(SetUpError::unsupported(client, name, why));
         }
         Ok(notes)
     }
@@ -259,8 +257,8 @@ impl Binding for Indexes {
         self.0.feature_support()
     }
 
-    fn generator(&self, shape: &Shape, deadline: Deadline) -> Box<dyn Generator> {
-        Box::new(IndexGenerator::new(self.0.generator(shape, deadline), shape, &self.0.features, deadline))
+    fn generator(&self, shape: &Shape) -> Box<dyn Generator> {
+        Box::new(IndexGenerator::new(self.0.generator(shape), shape, &self.0.features, shape.catch_up))
     }
 
     async fn invoke(&self, client: &Client, node: usize, op: &Invocation) -> Completion {

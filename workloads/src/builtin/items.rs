@@ -29,15 +29,17 @@ use growler_checker::dynamodb::projection::register_value;
 use growler_checker::finding::Note;
 use serde_json::{Value, json};
 
-use crate::descriptor::{Binding, PrepareError};
+use crate::descriptor::Descriptor;
 use crate::dynamodb::{Answer, Client, Failure, Item, Outcome};
 use crate::generator::invocation;
 use crate::operations::old_images::Replaced;
 use crate::operations::request_tokens::RequestTokens;
 use crate::pages::Options;
+use crate::set_up::error::SetUpError;
 use crate::set_up::features::{Feature, FeatureSupport, Features};
 use crate::tables::{ItemKey, Table};
-use crate::workload::{self, Completion, Deadline, Description, Generator, Invocation, Journal, Shape};
+use crate::workload::Workload;
+use crate::workload::{Completion, Generator, Invocation, Journal, Shape};
 use create::CreateGenerator;
 use dialects::DIALECTS;
 pub(crate) use item_generator::COLD_PREFIX;
@@ -83,7 +85,7 @@ const NEVER_WRITTEN: i64 = 0;
 const ONLY: &str = "-";
 
 pub(crate) struct Items {
-    description: &'static Description,
+    descriptor: &'static Descriptor,
     mix: &'static Mix,
     pub(crate) table: Table,
     pub(crate) schema: Schema,
@@ -117,13 +119,13 @@ impl ItemOp<'_> {
 }
 
 impl Items {
-    pub(crate) fn new(description: &'static Description, mix: &'static Mix, shape: &Shape) -> Self {
-        let table = shape.tables.table(description.name, true, Some(mix.layout));
+    pub(crate) fn new(descriptor: &'static Descriptor, mix: &'static Mix, shape: &Shape) -> Self {
+        let table = shape.tables.table(descriptor.name, true, Some(mix.layout));
         let mut reads = mix.reads.to_vec();
         // An existing table may be of any size.
         reads.retain(|(way, _)| *way != SCAN || table.is_own());
         Self {
-            description,
+            descriptor,
             mix,
             tokens: RequestTokens::new(&table),
             replaced: Replaced::default(),
@@ -137,8 +139,8 @@ impl Items {
     }
 
     /// Adds races to the load, unless the run rules them out. A race takes two clients.
-    fn with_races(self, shape: &Shape, options: &workload::Options) -> Self {
-        Self { provokes_races: options.provokes_races && shape.concurrency > 1, ..self }
+    fn with_races(self, shape: &Shape) -> Self {
+        Self { provokes_races: shape.provokes_races && shape.concurrency > 1, ..self }
     }
 
     /// The ways of writing that race with each other in `upsert`.
@@ -218,12 +220,12 @@ fn key_of(item: &Item) -> Option<(String, String)> {
 }
 
 #[async_trait]
-impl Binding for Items {
+impl Workload for Items {
     fn table(&self) -> &Table {
         &self.table
     }
 
-    async fn probe(&mut self, client: &Client, journal: &dyn Journal) -> Result<Vec<Note>, PrepareError> {
+    async fn probe(&mut self, client: &Client, journal: &dyn Journal) -> Result<Vec<Note>, SetUpError> {
         self.probe_requests(client, journal).await?;
         if self.provokes_races {
             self.probe_dialects(client, journal).await;
@@ -236,7 +238,7 @@ impl Binding for Items {
         self.features.support()
     }
 
-    fn generator(&self, shape: &Shape, _deadline: Deadline) -> Box<dyn Generator> {
+    fn generator(&self, shape: &Shape) -> Box<dyn Generator> {
         let Self { mix, offered, .. } = self;
         match mix.pattern {
             Pattern::Mixed => Box::new(ItemsGenerator::new(mix, shape, offered)),

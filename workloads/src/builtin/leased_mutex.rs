@@ -7,24 +7,25 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use crate::descriptor::{ExternalOnly, Object, Scenario, model_checks};
+use crate::descriptor::{Descriptor, External, Object, Scenario, model_checks};
 use crate::generator::prelude::*;
 use crate::generator::{FinalSweeps, Progress, Sweep};
-use crate::workload::Description;
 
-pub(crate) static MUTEX: ExternalOnly = ExternalOnly {
-    description: Description {
-        name: "mutex",
-        about: "Locks with leases: one holder at a time, each with a greater fencing token",
-        stores: &[],
-        model: "leased-mutex",
-        promises: &["linearizable"],
-        needs: FUNCTIONS,
-        lags: false,
-    },
+pub(crate) static MUTEX: Descriptor = Descriptor {
+    name: "mutex",
+    about: "Locks with leases: one holder at a time, each with a greater fencing token",
+    model: "leased-mutex",
     scenario: Scenario { functions: FUNCTIONS, races: true, checks: model_checks },
-    object: Object::Lock(lease),
-    generator: |shape| Box::new(HoldGenerator::new(shape)),
+    // Estimates of its size and needs, and whether it can be watched, are those of its namesake.
+    dynamodb: super::mutex::MUTEX.dynamodb,
+    external: Some(External {
+        position: 7,
+        object: Object::Lock(lease),
+        needs: FUNCTIONS,
+        promises: &["linearizable"],
+        generator: |shape| Box::new(HoldGenerator::new(shape)),
+    }),
+    ..Descriptor::EMPTY
 };
 
 const FUNCTIONS: &[&str] = &["acquire", "release"];

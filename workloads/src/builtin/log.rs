@@ -9,24 +9,23 @@ use std::time::Duration;
 
 use growler_checker::history::POLL;
 
-use crate::descriptor::{ExternalOnly, Object, Scenario, model_checks};
+use crate::descriptor::{Descriptor, External, Object, Scenario, model_checks};
 use crate::generator::prelude::*;
 use crate::generator::{FinalSweeps, Progress, Sweep};
-use crate::workload::Description;
 
-pub(crate) static LOG: ExternalOnly = ExternalOnly {
-    description: Description {
-        name: "log",
-        about: "Append-only logs and their consumers: no record is lost, duplicated, reordered or skipped",
-        stores: &[],
-        model: "log",
-        promises: &["append-only"],
-        needs: FUNCTIONS,
-        lags: false,
-    },
+pub(crate) static LOG: Descriptor = Descriptor {
+    name: "log",
+    about: "Append-only logs and their consumers: no record is lost, duplicated, reordered or skipped",
+    model: "log",
     scenario: Scenario { functions: FUNCTIONS, races: true, checks: model_checks },
-    object: Object::Log,
-    generator: |shape| Box::new(LogGenerator::new(shape)),
+    external: Some(External {
+        position: 10,
+        object: Object::Log,
+        needs: FUNCTIONS,
+        promises: &["append-only"],
+        generator: |shape| Box::new(LogGenerator::new(shape)),
+    }),
+    ..Descriptor::EMPTY
 };
 
 const FUNCTIONS: &[&str] = &["append", POLL];

@@ -16,33 +16,33 @@ use crate::set_up::features::{Feature, FeatureSupport, Features};
 use leases::LeaseGenerator;
 
 pub(crate) static MUTEX: Descriptor = Descriptor {
-    description: Description {
-        name: "mutex",
-        about: "Locks built from conditional writes: one holder at a time, each with a greater fencing token",
-        stores: &["leader"],
-        model: "mutex",
-        promises: &["linearizable", "dynamodb-region"],
-        needs: table_and!["UpdateItem"],
-        lags: false,
-    },
+    name: "mutex",
+    about: "Locks built from conditional writes: one holder at a time, each with a greater fencing token",
+    stores: &["leader"],
+    model: "mutex",
+    promises: &["linearizable", "dynamodb-region"],
+    needs: table_and!["UpdateItem"],
+    lags: false,
     scenario: Scenario { functions: &["acquire", "release"], races: true, checks: model_checks },
-    promised: promised::ITEMS,
-    dynamodb: |shape, _| Box::new(Locks::new(shape)),
-    tables: TableKind::Plain { carries_keys: false },
-    actions: &[],
-    cost: |load| {
-        // All clients compete for four locks.
-        let served = 7.0 / (load.clients + 6.0);
-        let locks = 4.0 + load.operations / 300.0;
-        Cost::new(spending(1.0, served, 1.0 - served, 0.0), locks, spending(0.0, 0.0, 0.0, 0.0))
-    },
-    contribution: Contribution { ok: 0.2, contended: 0.13 },
-    footprint: Footprint { disk_bytes: 300, memory_bytes: 800, has_checks_across_keys: false },
-    audit: Some(Audited {
-        position: 3,
-        statement: "a lock built on conditional writes has one holder at a time",
-        source: Audited::CONDITIONS,
-        causes: &[Cause::Conditions, Cause::Locks],
+    dynamodb: Some(DynamoDb {
+        create: |shape| Box::new(Locks::new(shape)),
+        promised: promised::ITEMS,
+        tables: TableKind::Plain { carries_keys: false },
+        actions: &[],
+        cost: |load| {
+            // All clients compete for four locks.
+            let served = 7.0 / (load.clients + 6.0);
+            let locks = 4.0 + load.operations / 300.0;
+            Cost::new(spending(1.0, served, 1.0 - served, 0.0), locks, spending(0.0, 0.0, 0.0, 0.0))
+        },
+        contribution: Contribution { ok: 0.2, contended: 0.13 },
+        footprint: Footprint { disk_bytes: 300, memory_bytes: 800, has_checks_across_keys: false },
+        audit: Some(Audited {
+            position: 3,
+            statement: "a lock built on conditional writes has one holder at a time",
+            source: Audited::CONDITIONS,
+            causes: &[Cause::Conditions, Cause::Locks],
+        }),
     }),
     external: None,
 };
@@ -63,7 +63,7 @@ pub(crate) struct Locks {
 impl Locks {
     pub(crate) fn new(shape: &Shape) -> Self {
         Self {
-            table: shape.tables.table(MUTEX.name(), false, Some(Layout::Lock)),
+            table: shape.tables.table(MUTEX.name, false, Some(Layout::Lock)),
             features: Features::default(),
             creation: ItemCreation::default(),
         }
@@ -94,29 +94,29 @@ fn token(written: &WriteOutput) -> Value {
 }
 
 #[async_trait]
-impl Binding for Locks {
+impl Workload for Locks {
     fn table(&self) -> &Table {
         &self.table
     }
 
-    async fn set_up(&mut self, client: &Client) -> Result<(), PrepareError> {
+    async fn set_up(&mut self, client: &Client) -> Result<(), SetUpError> {
         self.table.create(client).await?;
         let partition = self.table.partition("probe").into_owned();
         let values = acquisition(0);
-        let (retrier, update) = (Retrier::new(client, MUTEX.name()), self.acquisition(&partition, &values));
+        let (retrier, update) = (Retrier::new(client, MUTEX.name), self.acquisition(&partition, &values));
         let written = self.creation.set_up(client, &retrier, &self.table, &update, true).await?;
         if token(&written).is_i64() {
             return Ok(());
         }
         let why = "its UpdateItem does not return UPDATED_NEW, which holds the fencing token";
-        Err(PrepareError::cannot_run(client, MUTEX.name(), why.to_owned()))
+        Err(SetUpError::cannot_run(client, MUTEX.name, why.to_owned()))
     }
 
-    async fn probe(&mut self, client: &Client, journal: &dyn Journal) -> Result<Vec<Note>, PrepareError> {
+    async fn probe(&mut self, client: &Client, journal: &dyn Journal) -> Result<Vec<Note>, SetUpError> {
         let (values, op) = (acquisition(0), invocation("acquire", Value::Null));
         self.creation.probe(client, journal, &self.table, &self.acquisition("", &values), op).await;
         let release = invocation("release", 0.into()).on("probe");
-        let defect = removal::defect(client, journal, MUTEX.name(), &self.table, release).await?;
+        let defect = removal::defect(client, journal, MUTEX.name, &self.table, release).await?;
         self.features.record(Feature::Remove, defect);
         Ok(self.features.notes())
     }
@@ -125,7 +125,7 @@ impl Binding for Locks {
         self.features.support()
     }
 
-    fn generator(&self, shape: &Shape, _deadline: Deadline) -> Box<dyn Generator> {
+    fn generator(&self, shape: &Shape) -> Box<dyn Generator> {
         Box::new(LeaseGenerator::new(shape))
     }
 

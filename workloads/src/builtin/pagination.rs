@@ -18,34 +18,34 @@ use crate::set_up::features::{Feature, FeatureSupport, Omission};
 use crate::set_up::retry::PAUSE_AFTER_REJECTION;
 
 pub(crate) static SCAN_PAGES: Descriptor = Descriptor {
-    description: Description {
-        name: "scan",
-        about: "Paginated Query and Scan beside puts and deletes: no item may be skipped, repeated or out of order",
-        stores: &["leader"],
-        model: "register",
-        promises: &["linearizable", "dynamodb-region"],
-        needs: table_and!["PutItem", "DeleteItem", "GetItem", "Query"],
-        lags: false,
-    },
+    name: "scan",
+    about: "Paginated Query and Scan beside puts and deletes: no item may be skipped, repeated or out of order",
+    stores: &["leader"],
+    model: "register",
+    promises: &["linearizable", "dynamodb-region"],
+    needs: table_and!["PutItem", "DeleteItem", "GetItem", "Query"],
+    lags: false,
     scenario: Scenario { functions: &["write", "read"], races: true, checks: model_checks },
-    promised: promised::ITEMS,
-    dynamodb: |shape, _| Box::new(Pagination(Items::new(&SCAN_PAGES.description, &MIX, shape))),
-    tables: TableKind::Plain { carries_keys: false },
-    actions: &["Scan", "UpdateItem"],
-    cost: |load| Cost {
-        per_operation: spending(2.0, 0.82, 0.0, 1.42),
-        items: MIX.items_in(load),
-        per_item: load.final_read(2.0, 2.0),
-        // The items of 300 KB that it writes, reads and deletes before its load.
-        probes: spending(16.0, 2930.0, 0.0, 1100.0),
-    },
-    contribution: Contribution { ok: 4.5, contended: 0.007 },
-    footprint: Footprint { disk_bytes: 370, memory_bytes: 1_000, has_checks_across_keys: false },
-    audit: Some(Audited {
-        position: 6,
-        statement: "a strongly consistent Query or Scan returns each matching item exactly once across its pages",
-        source: "API Reference, Scan: ConsistentRead",
-        causes: &[Cause::Pagination],
+    dynamodb: Some(DynamoDb {
+        create: |shape| Box::new(Pagination(Items::new(&SCAN_PAGES, &MIX, shape))),
+        promised: promised::ITEMS,
+        tables: TableKind::Plain { carries_keys: false },
+        actions: &["Scan", "UpdateItem"],
+        cost: |load| Cost {
+            per_operation: spending(2.0, 0.82, 0.0, 1.42),
+            items: MIX.items_in(load),
+            per_item: load.final_read(2.0, 2.0),
+            // The items of 300 KB that it writes, reads and deletes before its load.
+            probes: spending(16.0, 2930.0, 0.0, 1100.0),
+        },
+        contribution: Contribution { ok: 4.5, contended: 0.007 },
+        footprint: Footprint { disk_bytes: 370, memory_bytes: 1_000, has_checks_across_keys: false },
+        audit: Some(Audited {
+            position: 6,
+            statement: "a strongly consistent Query or Scan returns each matching item exactly once across its pages",
+            source: "API Reference, Scan: ConsistentRead",
+            causes: &[Cause::Pagination],
+        }),
     }),
     external: None,
 };
@@ -64,7 +64,7 @@ impl Pagination {
         &self,
         client: &Client,
         journal: &dyn Journal,
-    ) -> Result<Option<Omission>, PrepareError> {
+    ) -> Result<Option<Omission>, SetUpError> {
         if client.has_caps() || !self.0.table.is_own() {
             let why = "they cost 3,000 write units, so a run with caps or --table skips them";
             return Ok(Some(Omission::Skipped(why.to_owned())));
@@ -86,7 +86,7 @@ impl Pagination {
         let Err(failures) = outcome else { return Ok(None) };
         let last = failures.last().expect("a request is sent at least once");
         if concerns_access(&last.error) {
-            return Err(PrepareError::rejected(client, SCAN_PAGES.name(), "large items", "", last));
+            return Err(SetUpError::rejected(client, SCAN_PAGES.name, "large items", "", last));
         }
         let omission = if failures.iter().all(is_rejection) { Omission::Missing } else { Omission::Failed };
         Ok(Some(omission(last.to_string())))
@@ -151,12 +151,12 @@ async fn try_repeatedly<F: Future<Output = Result<(), Failure>>>(
 }
 
 #[async_trait]
-impl Binding for Pagination {
+impl Workload for Pagination {
     fn table(&self) -> &Table {
         &self.0.table
     }
 
-    async fn probe(&mut self, client: &Client, journal: &dyn Journal) -> Result<Vec<Note>, PrepareError> {
+    async fn probe(&mut self, client: &Client, journal: &dyn Journal) -> Result<Vec<Note>, SetUpError> {
         self.0.probe_requests(client, journal).await?;
         let omission = self.probe_large_pages(client, journal).await?;
         self.0.features.record_omission(Feature::LargePages, omission);
@@ -167,8 +167,8 @@ impl Binding for Pagination {
         self.0.feature_support()
     }
 
-    fn generator(&self, shape: &Shape, deadline: Deadline) -> Box<dyn Generator> {
-        self.0.generator(shape, deadline)
+    fn generator(&self, shape: &Shape) -> Box<dyn Generator> {
+        self.0.generator(shape)
     }
 
     async fn invoke(&self, client: &Client, node: usize, op: &Invocation) -> Completion {

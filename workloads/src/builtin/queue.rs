@@ -3,16 +3,15 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use crate::descriptor::{ExternalOnly, Object, Scenario, model_checks};
+use crate::descriptor::{Descriptor, External, Object, Scenario, model_checks};
 use crate::generator::prelude::*;
 use crate::generator::{FinalSweeps, KeyPool, Progress, Sweep};
-use crate::workload::Description;
 
-pub(crate) static QUEUE: ExternalOnly =
-    workload("queue", "FIFO queues: every element is dequeued once, in the order of the enqueues");
+pub(crate) static QUEUE: Descriptor =
+    workload(8, "queue", "FIFO queues: every element is dequeued once, in the order of the enqueues");
 
-pub(crate) static UNORDERED_QUEUE: ExternalOnly =
-    workload("unordered-queue", "Queues without an order: every element is dequeued once");
+pub(crate) static UNORDERED_QUEUE: Descriptor =
+    workload(9, "unordered-queue", "Queues without an order: every element is dequeued once");
 
 const FUNCTIONS: &[&str] = &["enqueue", "dequeue"];
 
@@ -20,20 +19,20 @@ const FUNCTIONS: &[&str] = &["enqueue", "dequeue"];
 const ENQUEUES: f64 = 0.53;
 
 /// The workload of the model with the same name.
-const fn workload(name: &'static str, about: &'static str) -> ExternalOnly {
-    ExternalOnly {
-        description: Description {
-            name,
-            about,
-            stores: &[],
-            model: name,
-            promises: &["linearizable"],
-            needs: FUNCTIONS,
-            lags: false,
-        },
+const fn workload(position: usize, name: &'static str, about: &'static str) -> Descriptor {
+    Descriptor {
+        name,
+        about,
+        model: name,
         scenario: Scenario { functions: FUNCTIONS, races: true, checks: model_checks },
-        object: Object::Queue,
-        generator: |shape| Box::new(QueueGenerator::new(shape)),
+        external: Some(External {
+            position,
+            object: Object::Queue,
+            needs: FUNCTIONS,
+            promises: &["linearizable"],
+            generator: |shape| Box::new(QueueGenerator::new(shape)),
+        }),
+        ..Descriptor::EMPTY
     }
 }
 

@@ -33,28 +33,28 @@ use probes::{Old, OldImages};
 use register_generator::RegisterGenerator;
 
 pub(crate) static REGISTER: Descriptor = Descriptor {
-    description: Description {
-        name: "register",
-        about: "Independent registers: put, get and delete of single items, each written value unique",
-        stores: &["leader", "quorum"],
-        model: "register",
-        promises: REGISTER_PROMISES,
-        needs: table_and!["GetItem", "PutItem", "DeleteItem"],
-        lags: false,
-    },
+    name: "register",
+    about: "Independent registers: put, get and delete of single items, each written value unique",
+    stores: &["leader", "quorum"],
+    model: "register",
+    promises: REGISTER_PROMISES,
+    needs: table_and!["GetItem", "PutItem", "DeleteItem"],
+    lags: false,
     scenario: Scenario { functions: &["read", "write"], races: true, checks: model_checks },
-    promised: &[LINEARIZABLE, NO_REPAIR, NO_HINT, CAUSAL, CONVERGES, ONE_REGION],
-    dynamodb: |shape, _| Box::new(Registers::new(REGISTER.name(), Pattern::of_register(shape.mode), shape)),
-    tables: TableKind::Plain { carries_keys: true },
-    actions: &[],
-    cost: register_cost,
-    contribution: Contribution { ok: 1.0, contended: 0.3 },
-    footprint: Footprint { disk_bytes: 280, memory_bytes: 700, has_checks_across_keys: false },
-    audit: Some(Audited {
-        position: 0,
-        statement: "a strongly consistent read reflects every acknowledged write, and a write returns the item it replaced",
-        source: Audited::READS,
-        causes: &[Cause::LostWrites, Cause::Reads, Cause::StaleImages, Cause::ReturnValues],
+    dynamodb: Some(DynamoDb {
+        create: |shape| Box::new(Registers::new(REGISTER.name, Pattern::of_register(shape.mode), shape)),
+        promised: &[LINEARIZABLE, NO_REPAIR, NO_HINT, CAUSAL, CONVERGES, ONE_REGION],
+        tables: TableKind::Plain { carries_keys: true },
+        actions: &[],
+        cost: register_cost,
+        contribution: Contribution { ok: 1.0, contended: 0.3 },
+        footprint: Footprint { disk_bytes: 280, memory_bytes: 700, has_checks_across_keys: false },
+        audit: Some(Audited {
+            position: 0,
+            statement: "a strongly consistent read reflects every acknowledged write, and a write returns the item it replaced",
+            source: Audited::READS,
+            causes: &[Cause::LostWrites, Cause::Reads, Cause::StaleImages, Cause::ReturnValues],
+        }),
     }),
     external: Some(External {
         position: 0,
@@ -66,28 +66,28 @@ pub(crate) static REGISTER: Descriptor = Descriptor {
 };
 
 pub(crate) static CAS_REGISTER: Descriptor = Descriptor {
-    description: Description {
-        name: "cas-register",
-        about: "Registers with compare-and-set, put-if-absent and conditional delete beside plain writes",
-        stores: &["leader"],
-        model: "cas-register",
-        promises: &["linearizable", "dynamodb-region", "sequential"],
-        needs: table_and!["GetItem", "PutItem", "DeleteItem", "UpdateItem"],
-        lags: false,
-    },
+    name: "cas-register",
+    about: "Registers with compare-and-set, put-if-absent and conditional delete beside plain writes",
+    stores: &["leader"],
+    model: "cas-register",
+    promises: &["linearizable", "dynamodb-region", "sequential"],
+    needs: table_and!["GetItem", "PutItem", "DeleteItem", "UpdateItem"],
+    lags: false,
     scenario: Scenario { functions: &["read", "write", "cas"], races: true, checks: model_checks },
-    promised: promised::ITEMS,
-    dynamodb: |shape, _| Box::new(Registers::new(CAS_REGISTER.name(), Pattern::Conditional, shape)),
-    tables: TableKind::Plain { carries_keys: true },
-    actions: &[],
-    cost: conditional_cost,
-    contribution: Contribution { ok: 0.33, contended: 0.14 },
-    footprint: Footprint { disk_bytes: 310, memory_bytes: 800, has_checks_across_keys: false },
-    audit: Some(Audited {
-        position: 1,
-        statement: "a conditional write is applied if and only if its condition is true",
-        source: Audited::CONDITIONS,
-        causes: &[Cause::Conditions],
+    dynamodb: Some(DynamoDb {
+        create: |shape| Box::new(Registers::new(CAS_REGISTER.name, Pattern::Conditional, shape)),
+        promised: promised::ITEMS,
+        tables: TableKind::Plain { carries_keys: true },
+        actions: &[],
+        cost: conditional_cost,
+        contribution: Contribution { ok: 0.33, contended: 0.14 },
+        footprint: Footprint { disk_bytes: 310, memory_bytes: 800, has_checks_across_keys: false },
+        audit: Some(Audited {
+            position: 1,
+            statement: "a conditional write is applied if and only if its condition is true",
+            source: Audited::CONDITIONS,
+            causes: &[Cause::Conditions],
+        }),
     }),
     external: Some(External {
         position: 1,
@@ -99,52 +99,54 @@ pub(crate) static CAS_REGISTER: Descriptor = Descriptor {
 };
 
 pub(crate) static SESSION: Descriptor = Descriptor {
-    description: Description {
-        name: "session",
-        about: "Registers whose clients switch nodes: each rereads what it wrote or read before",
-        stores: &["leader", "quorum"],
-        model: "register",
-        promises: &["causal", "sessions", "eventual"],
-        needs: table_and!["GetItem", "PutItem", "DeleteItem"],
-        lags: false,
-    },
+    name: "session",
+    about: "Registers whose clients switch nodes: each rereads what it wrote or read before",
+    stores: &["leader", "quorum"],
+    model: "register",
+    promises: &["causal", "sessions", "eventual"],
+    needs: table_and!["GetItem", "PutItem", "DeleteItem"],
+    lags: false,
     scenario: Scenario { functions: &["read", "write"], races: true, checks: model_checks },
-    promised: &[LAGGING_FOLLOWERS, NO_REPAIR, NO_HINT, CAUSAL, CONVERGES, EVENTUAL_READS],
-    dynamodb: |shape, _| {
-        Box::new(Registers::new(SESSION.name(), Pattern::Eventual(eventual::SESSION), shape))
-    },
-    tables: TableKind::Plain { carries_keys: false },
-    actions: &[],
-    cost: |load| {
-        Cost::new(spending(1.0, 0.5, 0.0, 0.28), load.eventual_registers(f64::MAX), load.final_read(1.0, 0.5))
-    },
-    contribution: Contribution { ok: 1.0, contended: 0.1 },
-    footprint: Footprint { disk_bytes: 400, memory_bytes: 1_500, has_checks_across_keys: false },
-    audit: None,
+    dynamodb: Some(DynamoDb {
+        create: |shape| Box::new(Registers::new(SESSION.name, Pattern::Eventual(eventual::SESSION), shape)),
+        promised: &[LAGGING_FOLLOWERS, NO_REPAIR, NO_HINT, CAUSAL, CONVERGES, EVENTUAL_READS],
+        tables: TableKind::Plain { carries_keys: false },
+        actions: &[],
+        cost: |load| {
+            Cost::new(
+                spending(1.0, 0.5, 0.0, 0.28),
+                load.eventual_registers(f64::MAX),
+                load.final_read(1.0, 0.5),
+            )
+        },
+        contribution: Contribution { ok: 1.0, contended: 0.1 },
+        footprint: Footprint { disk_bytes: 400, memory_bytes: 1_500, has_checks_across_keys: false },
+        audit: None,
+    }),
     external: None,
 };
 
 pub(crate) static LWW: Descriptor = Descriptor {
-    description: Description {
-        name: "lww",
-        about: "Short-lived registers under last-writer-wins: concurrent blind writes through all nodes",
-        stores: &["quorum"],
-        model: "register",
-        promises: &["causal", "sessions", "eventual"],
-        needs: table_and!["GetItem", "PutItem", "DeleteItem"],
-        lags: false,
-    },
+    name: "lww",
+    about: "Short-lived registers under last-writer-wins: concurrent blind writes through all nodes",
+    stores: &["quorum"],
+    model: "register",
+    promises: &["causal", "sessions", "eventual"],
+    needs: table_and!["GetItem", "PutItem", "DeleteItem"],
+    lags: false,
     scenario: Scenario { functions: &["read", "write"], races: true, checks: model_checks },
-    promised: &[NO_REPAIR, NO_HINT, CAUSAL, CONVERGES, EVENTUAL_READS],
-    dynamodb: |shape, _| Box::new(Registers::new(LWW.name(), Pattern::Eventual(eventual::LWW), shape)),
-    tables: TableKind::Plain { carries_keys: false },
-    actions: &[],
-    cost: |load| {
-        Cost::new(spending(1.0, 0.5, 0.0, 0.25), load.eventual_registers(40.0), load.final_read(1.0, 0.5))
-    },
-    contribution: Contribution { ok: 1.0, contended: 0.1 },
-    footprint: Footprint { disk_bytes: 390, memory_bytes: 1_700, has_checks_across_keys: false },
-    audit: None,
+    dynamodb: Some(DynamoDb {
+        create: |shape| Box::new(Registers::new(LWW.name, Pattern::Eventual(eventual::LWW), shape)),
+        promised: &[NO_REPAIR, NO_HINT, CAUSAL, CONVERGES, EVENTUAL_READS],
+        tables: TableKind::Plain { carries_keys: false },
+        actions: &[],
+        cost: |load| {
+            Cost::new(spending(1.0, 0.5, 0.0, 0.25), load.eventual_registers(40.0), load.final_read(1.0, 0.5))
+        },
+        contribution: Contribution { ok: 1.0, contended: 0.1 },
+        footprint: Footprint { disk_bytes: 390, memory_bytes: 1_700, has_checks_across_keys: false },
+        audit: None,
+    }),
     external: None,
 };
 
@@ -330,12 +332,12 @@ fn recorded(item: Option<&Item>) -> Value {
 }
 
 #[async_trait]
-impl Binding for Registers {
+impl Workload for Registers {
     fn table(&self) -> &Table {
         &self.table
     }
 
-    async fn set_up(&mut self, client: &Client) -> Result<(), PrepareError> {
+    async fn set_up(&mut self, client: &Client) -> Result<(), SetUpError> {
         self.table.create(client).await?;
         if self.is_eventual() {
             self.through = replicas::choose_reads(client, self.name, &self.table).await?;
@@ -344,7 +346,7 @@ impl Binding for Registers {
         Ok(())
     }
 
-    async fn probe(&mut self, client: &Client, journal: &dyn Journal) -> Result<Vec<Note>, PrepareError> {
+    async fn probe(&mut self, client: &Client, journal: &dyn Journal) -> Result<Vec<Note>, SetUpError> {
         if self.is_eventual() { Ok(Vec::new()) } else { self.probe_writes(client, journal).await }
     }
 
@@ -352,7 +354,7 @@ impl Binding for Registers {
         if self.is_eventual() { FeatureSupport::new() } else { self.images.support() }
     }
 
-    fn generator(&self, shape: &Shape, _deadline: Deadline) -> Box<dyn Generator> {
+    fn generator(&self, shape: &Shape) -> Box<dyn Generator> {
         let lacks_images = shape.distrusts_images || self.images.are_missing();
         self.pattern.generator(shape, self.through, lacks_images)
     }

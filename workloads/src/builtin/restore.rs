@@ -6,7 +6,6 @@ mod generator;
 mod restoration;
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::time::Duration;
 
 use growler_checker::dynamodb::restore::{self as history, Request};
 use growler_checker::history::{EventType, TRANSACTION};
@@ -20,55 +19,54 @@ use crate::operations::request_tokens::RequestTokens;
 use crate::set_up::error::rejects_shape;
 use crate::set_up::features::{Feature, FeatureSupport, Features, rejection};
 use crate::tables::{Copies, IndexedBy, enable_recovery};
-use crate::workload::Options;
 use generator::RestoreGenerator;
 use restoration::{Restoration, scan};
 
 pub(crate) static RESTORE: Descriptor = Descriptor {
-    description: Description {
-        name: "restore",
-        about: "Writes and transactions on an indexed table, restored from backups and to past times meanwhile",
-        stores: &["leader"],
-        model: "restore",
-        promises: &["dynamodb-region"],
-        needs: table_and![
-            "PutItem",
-            "DeleteItem",
-            "Scan",
-            "CreateBackup",
-            "DescribeBackup",
-            "DeleteBackup",
-            "RestoreTableFromBackup",
-            "UpdateContinuousBackups",
-            "RestoreTableToPointInTime"
-        ],
-        lags: false,
-    },
+    name: "restore",
+    about: "Writes and transactions on an indexed table, restored from backups and to past times meanwhile",
+    stores: &["leader"],
+    model: "restore",
+    promises: &["dynamodb-region"],
+    needs: table_and![
+        "PutItem",
+        "DeleteItem",
+        "Scan",
+        "CreateBackup",
+        "DescribeBackup",
+        "DeleteBackup",
+        "RestoreTableFromBackup",
+        "UpdateContinuousBackups",
+        "RestoreTableToPointInTime"
+    ],
+    lags: false,
     scenario: Scenario {
         functions: &["write", history::BACKUP, history::RESTORE],
         races: false,
         checks: model_checks,
     },
-    promised: &[
-        promised::leader(
-            "dynamodb-region",
-            "a restore holds each item as it was at the requested time, within the tolerance",
-        ),
-        promised::ONE_REGION,
-    ],
-    dynamodb: |shape, options| Box::new(Restores::new(shape, options)),
-    tables: TableKind::Restored,
-    // AWS fills a restored table with the caller's permissions, so some of these have no request.
-    actions: &["BatchWriteItem", "DescribeContinuousBackups", "ListBackups", "Query", "UpdateItem"],
-    cost: |load| Cost::new(spending(1.0, 4.5, 0.0, 0.0), load.pool(12.0), spending(0.0, 0.0, 0.0, 0.5)),
-    contribution: Contribution { ok: 0.9, contended: 0.0 },
-    // As measured for `index`.
-    footprint: Footprint { disk_bytes: 310, memory_bytes: 2_100, has_checks_across_keys: false },
-    audit: Some(Audited {
-        position: 20,
-        statement: "a restored table and its indexes hold each item as it was around the requested time",
-        source: "API Reference, CreateBackup and RestoreTableToPointInTime",
-        causes: &[Cause::Restores],
+    dynamodb: Some(DynamoDb {
+        create: |shape| Box::new(Restores::new(shape)),
+        promised: &[
+            promised::leader(
+                "dynamodb-region",
+                "a restore holds each item as it was at the requested time, within the tolerance",
+            ),
+            promised::ONE_REGION,
+        ],
+        tables: TableKind::Restored,
+        // AWS fills a restored table with the caller's permissions, so some of these have no request.
+        actions: &["BatchWriteItem", "DescribeContinuousBackups", "ListBackups", "Query", "UpdateItem"],
+        cost: |load| Cost::new(spending(1.0, 4.5, 0.0, 0.0), load.pool(12.0), spending(0.0, 0.0, 0.0, 0.5)),
+        contribution: Contribution { ok: 0.9, contended: 0.0 },
+        // As measured for `index`.
+        footprint: Footprint { disk_bytes: 310, memory_bytes: 2_100, has_checks_across_keys: false },
+        audit: Some(Audited {
+            position: 20,
+            statement: "a restored table and its indexes hold each item as it was around the requested time",
+            source: "API Reference, CreateBackup and RestoreTableToPointInTime",
+            causes: &[Cause::Restores],
+        }),
     }),
     external: None,
 };
@@ -79,8 +77,7 @@ const GROUPS: i64 = 8;
 const TRANSACTIONS: Feature = Feature::Call("TransactWriteItems");
 
 pub(crate) struct Restores {
-    convergence: Duration,
-    options: Options,
+    shape: Shape,
     table: Table,
     tokens: RequestTokens,
     features: Features,
@@ -91,12 +88,11 @@ pub(crate) struct Restores {
 }
 
 impl Restores {
-    pub(crate) fn new(shape: &Shape, options: &Options) -> Self {
-        let mut table = shape.tables.table(RESTORE.name(), false, None);
+    pub(crate) fn new(shape: &Shape) -> Self {
+        let mut table = shape.tables.table(RESTORE.name, false, None);
         table.set_indexes(&[INDEX]);
         Self {
-            convergence: shape.convergence,
-            options: options.clone(),
+            shape: shape.clone(),
             tokens: RequestTokens::new(&table),
             table,
             features: Features::default(),
@@ -161,8 +157,8 @@ impl Restores {
         &self,
         client: &Client,
         journal: &dyn Journal,
-    ) -> Result<Option<String>, PrepareError> {
-        let (retrier, mut value) = (Retrier::new(client, RESTORE.name()), 0);
+    ) -> Result<Option<String>, SetUpError> {
+        let (retrier, mut value) = (Retrier::new(client, RESTORE.name), 0);
         loop {
             value += 1;
             let op = invocation(TRANSACTION, json!([["w", "probe-1", value], ["w", "probe-2", value]]));
@@ -191,22 +187,22 @@ fn item(key: &str, value: &Value) -> Option<Value> {
 }
 
 #[async_trait]
-impl Binding for Restores {
+impl Workload for Restores {
     fn table(&self) -> &Table {
         &self.table
     }
 
-    async fn set_up(&mut self, client: &Client) -> Result<(), PrepareError> {
+    async fn set_up(&mut self, client: &Client) -> Result<(), SetUpError> {
         self.table.create(client).await?;
-        enable_recovery(client, RESTORE.name(), &self.recovery(true)).await?;
+        enable_recovery(client, RESTORE.name, &self.recovery(true)).await?;
         self.has_recovery.store(true, Ordering::Relaxed);
         let read = || scan(client, client.home(), self.table.name(), Some(INDEX.name));
-        let rejected = rejection(client, RESTORE.name(), Feature::IndexScan, read).await?;
+        let rejected = rejection(client, RESTORE.name, Feature::IndexScan, read).await?;
         self.features.record(Feature::IndexScan, rejected);
         Ok(())
     }
 
-    async fn probe(&mut self, client: &Client, journal: &dyn Journal) -> Result<Vec<Note>, PrepareError> {
+    async fn probe(&mut self, client: &Client, journal: &dyn Journal) -> Result<Vec<Note>, SetUpError> {
         let rejected = self.probe_transactions(client, journal).await?;
         self.features.record(TRANSACTIONS, rejected);
         Ok(self.features.notes())
@@ -216,8 +212,8 @@ impl Binding for Restores {
         self.features.support()
     }
 
-    fn generator(&self, shape: &Shape, _deadline: Deadline) -> Box<dyn Generator> {
-        Box::new(RestoreGenerator::new(shape, &self.options, self.features.has(TRANSACTIONS)))
+    fn generator(&self, shape: &Shape) -> Box<dyn Generator> {
+        Box::new(RestoreGenerator::new(shape, self.features.has(TRANSACTIONS)))
     }
 
     async fn invoke(&self, client: &Client, node: usize, op: &Invocation) -> Completion {
@@ -238,7 +234,7 @@ impl Binding for Restores {
     }
 
     async fn tear_down(&self, client: &Client) -> Result<(), SetUpError> {
-        let copies = self.copies.delete(client, RESTORE.name(), self.table.name()).await;
+        let copies = self.copies.delete(client, RESTORE.name, self.table.name()).await;
         if self.has_recovery.swap(false, Ordering::Relaxed) {
             // Otherwise AWS keeps a backup of the deleted table for 35 days. It is free, so a failure here is harmless.
             client.send(client.home(), &self.recovery(false)).await;

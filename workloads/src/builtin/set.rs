@@ -17,29 +17,28 @@ use crate::operations::replicas;
 use crate::pages;
 
 pub(crate) static SET: Descriptor = Descriptor {
-    description: Description {
-        name: "set",
-        about: "Sets whose elements are items: puts of unique elements, and queries of whole sets",
-        stores: &["leader", "quorum"],
-        model: "set",
-        promises: &["eventual"],
-        needs: table_and!["GetItem", "PutItem", "Query"],
-        lags: false,
-    },
-    // Every element is an item of its own, and is added once.
+    name: "set",
+    about: "Sets whose elements are items: puts of unique elements, and queries of whole sets",
+    stores: &["leader", "quorum"],
+    model: "set",
+    promises: &["eventual"],
+    needs: table_and!["GetItem", "PutItem", "Query"],
+    lags: false,
     scenario: Scenario { functions: &["add", "read"], races: false, checks: model_checks },
-    promised: &[PAGINATED, NO_REPAIR, NO_HINT, CONVERGES, EVENTUAL_READS],
-    dynamodb: |shape, _| Box::new(Sets::new(shape)),
-    tables: TableKind::Plain { carries_keys: false },
-    actions: &[],
-    cost,
-    contribution: Contribution { ok: 1.0, contended: 0.0 },
-    footprint: Footprint { disk_bytes: 660, memory_bytes: 1_700, has_checks_across_keys: false },
-    audit: Some(Audited {
-        position: 7,
-        statement: "an eventually consistent Query eventually returns every item written",
-        source: Audited::READS,
-        causes: &[Cause::Convergence],
+    dynamodb: Some(DynamoDb {
+        create: |shape| Box::new(Sets::new(shape)),
+        promised: &[PAGINATED, NO_REPAIR, NO_HINT, CONVERGES, EVENTUAL_READS],
+        tables: TableKind::Plain { carries_keys: false },
+        actions: &[],
+        cost,
+        contribution: Contribution { ok: 1.0, contended: 0.0 },
+        footprint: Footprint { disk_bytes: 660, memory_bytes: 1_700, has_checks_across_keys: false },
+        audit: Some(Audited {
+            position: 7,
+            statement: "an eventually consistent Query eventually returns every item written",
+            source: Audited::READS,
+            causes: &[Cause::Convergence],
+        }),
     }),
     external: Some(External {
         position: 2,
@@ -91,7 +90,7 @@ struct Element<'a> {
 
 impl Sets {
     pub(crate) fn new(shape: &Shape) -> Self {
-        let table = shape.tables.table(SET.name(), true, Some(Layout::Element));
+        let table = shape.tables.table(SET.name, true, Some(Layout::Element));
         Self { table, through: Through::Reads }
     }
 
@@ -141,18 +140,18 @@ fn elements(items: &[Item]) -> Value {
 }
 
 #[async_trait]
-impl Binding for Sets {
+impl Workload for Sets {
     fn table(&self) -> &Table {
         &self.table
     }
 
-    async fn set_up(&mut self, client: &Client) -> Result<(), PrepareError> {
+    async fn set_up(&mut self, client: &Client) -> Result<(), SetUpError> {
         self.table.create(client).await?;
-        self.through = replicas::choose_reads(client, SET.name(), &self.table).await?;
+        self.through = replicas::choose_reads(client, SET.name, &self.table).await?;
         Ok(())
     }
 
-    fn generator(&self, shape: &Shape, _deadline: Deadline) -> Box<dyn Generator> {
+    fn generator(&self, shape: &Shape) -> Box<dyn Generator> {
         generator(shape, self.through)
     }
 

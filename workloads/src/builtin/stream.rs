@@ -21,44 +21,44 @@ use consumer::Consumer;
 use generator::StreamGenerator;
 
 pub(crate) static STREAM: Descriptor = Descriptor {
-    description: Description {
-        name: "stream",
-        about: "Writers beside a consumer of the table's stream: every change is delivered once, in order per item",
-        stores: &["leader"],
-        model: "stream",
-        promises: &["dynamodb-region"],
-        needs: table_and![
-            "PutItem",
-            "UpdateItem",
-            "DeleteItem",
-            "DescribeStream",
-            "GetShardIterator",
-            "GetRecords"
-        ],
-        lags: false,
-    },
-    scenario: Scenario { functions: &["write", POLL], races: true, checks: model_checks },
-    promised: &[
-        promised::leader(
-            "dynamodb-region",
-            "a stream delivers each change to an item exactly once, in order",
-        ),
-        promised::ONE_REGION,
+    name: "stream",
+    about: "Writers beside a consumer of the table's stream: every change is delivered once, in order per item",
+    stores: &["leader"],
+    model: "stream",
+    promises: &["dynamodb-region"],
+    needs: table_and![
+        "PutItem",
+        "UpdateItem",
+        "DeleteItem",
+        "DescribeStream",
+        "GetShardIterator",
+        "GetRecords"
     ],
-    dynamodb: |shape, _| Box::new(Streamed::new(shape)),
-    tables: TableKind::Streamed,
-    actions: &[],
-    cost: |load| {
-        let items = load.keys / 2.0 + load.clients + load.operations / 60.0;
-        Cost::new(spending(0.98, 0.95, 0.03, 0.0), items, spending(1.0, 1.0, 0.0, 0.0))
-    },
-    contribution: Contribution { ok: 0.95, contended: 0.04 },
-    footprint: Footprint { disk_bytes: 460, memory_bytes: 3_700, has_checks_across_keys: false },
-    audit: Some(Audited {
-        position: 16,
-        statement: "a stream delivers each change to an item exactly once, in order",
-        source: "Developer Guide, Change data capture for DynamoDB Streams",
-        causes: &[Cause::Streams],
+    lags: false,
+    scenario: Scenario { functions: &["write", POLL], races: true, checks: model_checks },
+    dynamodb: Some(DynamoDb {
+        create: |shape| Box::new(Streamed::new(shape)),
+        promised: &[
+            promised::leader(
+                "dynamodb-region",
+                "a stream delivers each change to an item exactly once, in order",
+            ),
+            promised::ONE_REGION,
+        ],
+        tables: TableKind::Streamed,
+        actions: &[],
+        cost: |load| {
+            let items = load.keys / 2.0 + load.clients + load.operations / 60.0;
+            Cost::new(spending(0.98, 0.95, 0.03, 0.0), items, spending(1.0, 1.0, 0.0, 0.0))
+        },
+        contribution: Contribution { ok: 0.95, contended: 0.04 },
+        footprint: Footprint { disk_bytes: 460, memory_bytes: 3_700, has_checks_across_keys: false },
+        audit: Some(Audited {
+            position: 16,
+            statement: "a stream delivers each change to an item exactly once, in order",
+            source: "Developer Guide, Change data capture for DynamoDB Streams",
+            causes: &[Cause::Streams],
+        }),
     }),
     external: None,
 };
@@ -73,7 +73,7 @@ pub(crate) struct Streamed {
 
 impl Streamed {
     pub(crate) fn new(shape: &Shape) -> Self {
-        let table = shape.tables.table(STREAM.name(), false, Some(Layout::Register)).streamed();
+        let table = shape.tables.table(STREAM.name, false, Some(Layout::Register)).streamed();
         Self { table, consumer: Mutex::new(Consumer::default()) }
     }
 
@@ -117,16 +117,16 @@ impl Streamed {
 }
 
 #[async_trait]
-impl Binding for Streamed {
+impl Workload for Streamed {
     fn table(&self) -> &Table {
         &self.table
     }
 
-    async fn set_up(&mut self, client: &Client) -> Result<(), PrepareError> {
+    async fn set_up(&mut self, client: &Client) -> Result<(), SetUpError> {
         self.table.create(client).await?;
-        let retrier = Retrier::new(client, STREAM.name());
+        let retrier = Retrier::new(client, STREAM.name);
         let Some(stream) = stream_arn(client, &retrier, self.table.name()).await? else {
-            return Err(PrepareError::unsupported(client, STREAM.name(), "its tables have no streams"));
+            return Err(SetUpError::unsupported(client, STREAM.name, "its tables have no streams"));
         };
         *self.consumer.get_mut() = Consumer::new(stream);
         while let Err(failure) = self.consumer.get_mut().probe(client).await {
@@ -135,8 +135,8 @@ impl Binding for Streamed {
         Ok(())
     }
 
-    fn generator(&self, shape: &Shape, deadline: Deadline) -> Box<dyn Generator> {
-        Box::new(StreamGenerator::new(shape, deadline))
+    fn generator(&self, shape: &Shape) -> Box<dyn Generator> {
+        Box::new(StreamGenerator::new(shape, shape.catch_up))
     }
 
     async fn invoke(&self, client: &Client, node: usize, op: &Invocation) -> Completion {

@@ -16,33 +16,31 @@ use crate::descriptor::prelude::*;
 use crate::dynamodb::request::{ALL_OLD, Expressions, PutItem, TimeToLive, UpdateItem, UpdateTimeToLive};
 use crate::operations::expiry::{self, MONTH, in_seconds};
 use crate::operations::old_images::{Replaced, WriteCall};
-use crate::workload::Options;
 use renewals::RenewalGenerator;
 
 pub(crate) static TTL: Descriptor = Descriptor {
-    description: Description {
-        name: "ttl",
-        about: "Items with a TTL of seconds, most of them renewed just in time: none may expire early",
-        stores: &["leader"],
-        model: "cas-register",
-        promises: &["linearizable", "dynamodb-region"],
-        needs: table_and!["UpdateTimeToLive", "PutItem", "UpdateItem", "GetItem"],
-        lags: false,
-    },
-    // An item is renewed once.
+    name: "ttl",
+    about: "Items with a TTL of seconds, most of them renewed just in time: none may expire early",
+    stores: &["leader"],
+    model: "cas-register",
+    promises: &["linearizable", "dynamodb-region"],
+    needs: table_and!["UpdateTimeToLive", "PutItem", "UpdateItem", "GetItem"],
+    lags: false,
     scenario: Scenario { functions: &["write", "read"], races: false, checks: model_checks },
-    promised: promised::ITEMS,
-    dynamodb: |shape, options| Box::new(Expiring::new(shape, options)),
-    tables: TableKind::Expiring,
-    actions: &[],
-    cost,
-    contribution: Contribution { ok: 1.0, contended: 0.0 },
-    footprint: Footprint { disk_bytes: 470, memory_bytes: 1_200, has_checks_across_keys: false },
-    audit: Some(Audited {
-        position: 17,
-        statement: "an item does not expire before its time to live, including an extended one",
-        source: "Developer Guide, Using time to live (TTL) in DynamoDB",
-        causes: &[Cause::Expiry],
+    dynamodb: Some(DynamoDb {
+        create: |shape| Box::new(Expiring::new(shape)),
+        promised: promised::ITEMS,
+        tables: TableKind::Expiring,
+        actions: &[],
+        cost,
+        contribution: Contribution { ok: 1.0, contended: 0.0 },
+        footprint: Footprint { disk_bytes: 470, memory_bytes: 1_200, has_checks_across_keys: false },
+        audit: Some(Audited {
+            position: 17,
+            statement: "an item does not expire before its time to live, including an extended one",
+            source: "Developer Guide, Using time to live (TTL) in DynamoDB",
+            causes: &[Cause::Expiry],
+        }),
     }),
     external: None,
 };
@@ -93,9 +91,9 @@ struct Register<'a> {
 }
 
 impl Expiring {
-    pub(crate) fn new(shape: &Shape, options: &Options) -> Self {
-        let table = shape.tables.table(TTL.name(), false, Some(Layout::Expiring));
-        Self { table, replaced: Replaced::default(), wait: options.ttl_wait, witnesses: Vec::new() }
+    pub(crate) fn new(shape: &Shape) -> Self {
+        let table = shape.tables.table(TTL.name, false, Some(Layout::Expiring));
+        Self { table, replaced: Replaced::default(), wait: shape.ttl_wait, witnesses: Vec::new() }
     }
 
     fn put<'a>(&'a self, partition: &'a str, value: i64, via: &str) -> PutItem<'a, Register<'a>> {
@@ -106,31 +104,31 @@ impl Expiring {
 }
 
 #[async_trait]
-impl Binding for Expiring {
+impl Workload for Expiring {
     fn table(&self) -> &Table {
         &self.table
     }
 
-    async fn set_up(&mut self, client: &Client) -> Result<(), PrepareError> {
+    async fn set_up(&mut self, client: &Client) -> Result<(), SetUpError> {
         if !self.table.is_own() {
             let why = format!(
                 "it enables TTL, and growler does not change the existing table {}",
                 self.table.name()
             );
-            return Err(PrepareError::untestable(client, TTL.name(), &why));
+            return Err(SetUpError::untestable(client, TTL.name, &why));
         }
         self.table.create(client).await?;
-        let retrier = Retrier::new(client, TTL.name());
+        let retrier = Retrier::new(client, TTL.name);
         let time_to_live_specification = TimeToLive { attribute_name: EXPIRES, enabled: true };
         retrier.ask(&UpdateTimeToLive { table_name: self.table.name(), time_to_live_specification }).await?;
         Ok(())
     }
 
-    async fn probe(&mut self, client: &Client, journal: &dyn Journal) -> Result<Vec<Note>, PrepareError> {
+    async fn probe(&mut self, client: &Client, journal: &dyn Journal) -> Result<Vec<Note>, SetUpError> {
         Ok(Vec::from_iter(self.witness_sweep(client, journal).await?))
     }
 
-    fn generator(&self, shape: &Shape, _deadline: Deadline) -> Box<dyn Generator> {
+    fn generator(&self, shape: &Shape) -> Box<dyn Generator> {
         Box::new(RenewalGenerator::new(shape, self.witnesses.clone()))
     }
 

@@ -4,24 +4,23 @@
 
 use std::time::Duration;
 
-use crate::descriptor::{ExternalOnly, Object, Scenario, model_checks};
+use crate::descriptor::{Descriptor, External, Object, Scenario, model_checks};
 use crate::generator::prelude::*;
 use crate::generator::{FinalSweeps, Progress, Sweep};
-use crate::workload::Description;
 
-pub(crate) static UNIQUE_IDS: ExternalOnly = ExternalOnly {
-    description: Description {
-        name: "unique-ids",
-        about: "An ID generator: no ID is returned twice",
-        stores: &[],
-        model: "unique-ids",
-        promises: &["linearizable"],
-        needs: &[GENERATE],
-        lags: false,
-    },
+pub(crate) static UNIQUE_IDS: Descriptor = Descriptor {
+    name: "unique-ids",
+    about: "An ID generator: no ID is returned twice",
+    model: "unique-ids",
     scenario: Scenario { functions: &[GENERATE], races: true, checks: model_checks },
-    object: Object::IdSource,
-    generator: |_| Box::new(Requests(FinalSweeps::new())),
+    external: Some(External {
+        position: 11,
+        object: Object::IdSource,
+        needs: &[GENERATE],
+        promises: &["linearizable"],
+        generator: |_| Box::new(Requests(FinalSweeps::new())),
+    }),
+    ..Descriptor::EMPTY
 };
 
 const GENERATE: &str = "generate";

@@ -100,7 +100,7 @@ pub struct Load {
     pub nodes: u64,
     /// At least one.
     pub regions: f64,
-    /// As in [`crate::workload::Options`].
+    /// As in [`crate::workload::Shape`].
     pub is_remote: bool,
 }
 

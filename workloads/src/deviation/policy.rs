@@ -46,6 +46,6 @@ pub enum Precedent {
     Unknown,
     /// Those that are fixed.
     Names(Arc<Names>),
-    /// For a finding of release 7994766: the tables, in the order of creation.
+    /// For a stored finding with literal shapes: the tables, in the order of creation.
     Tables(Vec<String>),
 }

@@ -7,11 +7,11 @@ use bytes::Bytes;
 use http::Response;
 use serde_json::Value;
 
-use super::compat::Aliases;
 use super::context::{Context, TtlEvidence, is_failed_condition, unix_seconds};
 use super::effect::Effect;
 use super::items::Items;
 use super::journal::{Applied, Exchange, Journal};
+use super::literal_shapes::Aliases;
 use super::names::Names;
 use super::policy::{Policy, Precedent};
 use super::request::{ApiRequest, Call};
@@ -115,7 +115,7 @@ impl Recorder {
             outline: Arc::new(Outline::of(request)),
             values: Values::of(request),
             table: context.actions.first().map_or(0, |(_, table)| table.id),
-            // Release 7994766 let an item have two ambiguous writes.
+            // A finding with literal shapes may give an item two ambiguous writes.
             written: if self.aliases.is_some() { Vec::new() } else { written },
             neighbours: Vec::new(),
             fresh_keys: if is_fresh { context.keys() } else { Vec::new() },

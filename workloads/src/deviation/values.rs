@@ -92,7 +92,7 @@ impl Values {
     }
 }
 
-/// FNV-1a, which is the same in every release.
+/// 32-bit FNV-1a. Findings store it, so it must not change.
 fn fnv(bytes: impl Iterator<Item = u8>) -> u32 {
     bytes.fold(0x811c_9dc5, |hash, byte| (hash ^ u32::from(byte)).wrapping_mul(0x0100_0193))
 }

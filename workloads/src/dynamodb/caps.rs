@@ -26,15 +26,6 @@ use super::outcome::{Class, Failure, REPLICATED_WRITE_CONFLICT, Seen, TABLE};
 use super::request::{Request, RequestKind};
 use cost::{Cost, Inventory, READS, REQUESTS, WRITES};
 
-/// Whole capacity units. The caps themselves count halves too.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub struct Units {
-    /// Write units.
-    pub write: u64,
-    /// Read units.
-    pub read: u64,
-}
-
 /// The caps of a run, and what was used of them. The default has none.
 #[derive(Debug, Default)]
 pub struct Caps {

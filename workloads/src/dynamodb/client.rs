@@ -57,7 +57,6 @@ pub struct ClientConfig {
 
 /// Optional additions to a [`ClientConfig`].
 #[derive(Debug, Clone, Default)]
-#[non_exhaustive]
 pub struct ClientOptions {
     /// Refreshing credentials, used instead of [`ClientConfig::identity`].
     pub credentials: Option<Arc<CredentialCache>>,

@@ -22,7 +22,6 @@ const CAPTURE_BYTES_MAX: usize = 16 << 20;
 
 /// One request and what came back.
 #[derive(Debug, Clone)]
-#[non_exhaustive]
 pub struct Exchange {
     /// The API call, such as `PutItem`.
     pub api: &'static str,
@@ -46,7 +45,6 @@ pub struct Exchange {
 
 /// A response as it arrived.
 #[derive(Debug, Clone)]
-#[non_exhaustive]
 pub struct RawResponse {
     /// The HTTP status.
     pub status: u16,

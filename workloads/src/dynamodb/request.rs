@@ -80,9 +80,6 @@ pub use table::{
     TableDescription, TimeToLive, UpdateTable, UpdateTimeToLive,
 };
 
-#[allow(deprecated)]
-pub use crate::compat::Kind;
-
 /// Asks the server to return the item as it was.
 pub const ALL_OLD: &str = "ALL_OLD";
 

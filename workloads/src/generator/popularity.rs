@@ -1,15 +1,13 @@
 //! Which of the keys in use an operation goes to.
 
+use rand::distr::weighted::WeightedIndex;
 use rand::{Rng, RngExt};
 
 use crate::workload::Popularity;
 
 /// Draws slots of a key pool.
 #[derive(Debug, Clone)]
-pub struct Sampler {
-    /// Cumulated weights, ending at their sum. Strictly rising.
-    cumulated: Vec<f64>,
-}
+pub struct Sampler(WeightedIndex<f64>);
 
 impl Sampler {
     /// A sampler over `slots` slots, at least one.
@@ -23,18 +21,13 @@ impl Sampler {
             Popularity::Hot(share) if slot == 0 => share,
             Popularity::Hot(share) => (1.0 - share) / (slots - 1) as f64,
         };
-        let cumulated = (0..slots).scan(0.0, |sum, slot| {
-            *sum += weight(slot).max(f64::MIN_POSITIVE);
-            Some(*sum)
-        });
-        Self { cumulated: cumulated.collect() }
+        let weights = (0..slots).map(|slot| weight(slot).max(f64::MIN_POSITIVE));
+        Self(WeightedIndex::new(weights).expect("there is a slot, and every weight is positive"))
     }
 
     /// A slot.
     pub fn sample(&self, rng: &mut impl Rng) -> usize {
-        let last = self.cumulated.len() - 1;
-        let point = rng.random_range(0.0..1.0) * self.cumulated[last];
-        self.cumulated.partition_point(|&sum| sum <= point).min(last)
+        rng.sample(&self.0)
     }
 }
 

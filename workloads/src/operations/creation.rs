@@ -10,7 +10,7 @@ use tokio::sync::Mutex;
 
 use crate::dynamodb::request::{Expressions, PutItem, UpdateItem, WriteOutput};
 use crate::dynamodb::{Answer, Client, Failure, Number, Outcome};
-use crate::set_up::error::PrepareError;
+use crate::set_up::error::SetUpError;
 use crate::set_up::retry::Retrier;
 use crate::tables::{ItemKey, Table};
 use crate::workload::{Invocation, Journal};
@@ -53,7 +53,7 @@ impl ItemCreation {
         table: &Table,
         update: &Update<'_>,
         expects_item: bool,
-    ) -> Result<WriteOutput, PrepareError> {
+    ) -> Result<WriteOutput, SetUpError> {
         let send = |node| async move {
             match client.send(node, update).await.outcome.into_result() {
                 Err(failure) if may_mean_absence(&failure) && !retrier.is_settling(&failure) => Ok(None),

@@ -2,7 +2,7 @@
 
 use crate::dynamodb::request::{Expressions, UpdateItem};
 use crate::dynamodb::{Answer, Client, Failure, Number, Outcome};
-use crate::set_up::error::PrepareError;
+use crate::set_up::error::SetUpError;
 use crate::set_up::features::{Feature, rejection};
 use crate::tables::{ItemKey, Table};
 use crate::workload::{Invocation, Journal};
@@ -21,7 +21,7 @@ pub(crate) async fn defect(
     workload: &'static str,
     table: &Table,
     op: Invocation,
-) -> Result<Option<String>, PrepareError> {
+) -> Result<Option<String>, SetUpError> {
     let (node, key, one) = (client.home(), op.key_text(), [(":one", Number(1))]);
     let partition = table.partition(&key);
     let set = UpdateItem {

@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 use crate::dynamodb::request::GetOutput;
 use crate::dynamodb::{Answer, Ask, Client, Versioning};
 use crate::generator::{NOT_A_REPLICA, Through};
-use crate::set_up::error::PrepareError;
+use crate::set_up::error::SetUpError;
 use crate::set_up::retry::Retrier;
 use crate::tables::Table;
 use crate::workload::{Completion, Invocation};
@@ -29,7 +29,7 @@ pub(crate) async fn choose_reads(
     client: &Client,
     workload: &'static str,
     table: &Table,
-) -> Result<Through, PrepareError> {
+) -> Result<Through, SetUpError> {
     let first = &client.endpoint(0).url;
     if client.nodes() > 1 && (1..client.nodes()).all(|node| client.endpoint(node).url == *first) {
         return Ok(Through::Reads);
@@ -42,7 +42,7 @@ pub(crate) async fn probe(
     client: &Client,
     workload: &'static str,
     table: &Table,
-) -> Result<Through, PrepareError> {
+) -> Result<Through, SetUpError> {
     let partition = table.partition("replica-probe");
     let request = &table.get(table.only(&partition), false);
     let attempt = |node| async move {

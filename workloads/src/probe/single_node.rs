@@ -2,7 +2,7 @@
 
 use super::Canary;
 use crate::dynamodb::{Client, Failure};
-use crate::set_up::error::PrepareError;
+use crate::set_up::error::SetUpError;
 
 /// Creates the canary's table through this node alone, to which `client` then keeps. Returns the node's rejection, if any.
 ///
@@ -12,7 +12,7 @@ pub async fn create_canary_at(
     canary: &Canary,
     client: &Client,
     node: usize,
-) -> Result<Option<Failure>, PrepareError> {
+) -> Result<Option<Failure>, SetUpError> {
     let others: Vec<_> = (0..client.nodes()).filter(|other| *other != node).collect();
     client.avoid(&others);
 

@@ -37,15 +37,17 @@ pub enum SetUpError {
         /// Its last response.
         reason: String,
     },
-    /// The workload cannot run on this system or table. Its message may end with a [`Limitation`].
+    /// The workload cannot run on this system or table.
     #[error("{endpoint} cannot run the {workload} workload: {reason}")]
     Unsupported {
         /// The endpoint as the user named it.
         endpoint: String,
         /// The workload.
         workload: &'static str,
-        /// What is missing.
+        /// What is missing. It ends with the name of the limitation, if there is one.
         reason: String,
+        /// What accounts for it, if nothing is wrong with the server or the options.
+        limitation: Option<Limitation>,
     },
     /// The system refused a request of the set-up.
     #[error("{endpoint} rejected {operation}: {reason}")]
@@ -71,7 +73,6 @@ pub enum SetUpError {
 
 /// Why a workload cannot run although nothing is wrong with the server or the options.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Limitation {
     /// The server states that it lacks the feature.
     NotOffered,
@@ -80,13 +81,13 @@ pub enum Limitation {
 }
 
 impl Limitation {
-    /// The limitation that this message names at its end, if any. Runs of earlier releases record it only there.
+    /// The limitation that this message names at its end, if any. A stored run may record it only there.
     #[must_use]
     pub fn of(message: &str) -> Option<Self> {
         [Self::NotOffered, Self::Untestable].into_iter().find(|kind| message.ends_with(kind.suffix()))
     }
 
-    pub(crate) fn suffix(self) -> &'static str {
+    fn suffix(self) -> &'static str {
         match self {
             Self::NotOffered => " (not offered)",
             Self::Untestable => " (cannot be tested here)",
@@ -94,31 +95,7 @@ impl Limitation {
     }
 }
 
-/// Why a set-up failed. It converts to the released [`SetUpError`], which has the message.
-#[derive(Debug)]
-pub enum PrepareError {
-    /// A limitation keeps the workload from running.
-    Limited {
-        /// Which.
-        limitation: Limitation,
-        /// The endpoint as the user named it.
-        endpoint: String,
-        /// The workload.
-        workload: &'static str,
-        /// What is missing.
-        reason: String,
-    },
-    /// Anything else.
-    Other(SetUpError),
-}
-
-impl From<SetUpError> for PrepareError {
-    fn from(error: SetUpError) -> Self {
-        Self::Other(error)
-    }
-}
-
-impl PrepareError {
+impl SetUpError {
     /// The server states that it lacks something that the workload needs.
     pub(crate) fn unsupported(client: &Client, workload: &'static str, reason: impl Into<String>) -> Self {
         Self::limited(Limitation::NotOffered, client, workload, reason.into())
@@ -130,13 +107,19 @@ impl PrepareError {
     }
 
     fn limited(limitation: Limitation, client: &Client, workload: &'static str, reason: String) -> Self {
-        Self::Limited { limitation, endpoint: client.endpoint(client.home()).url.clone(), workload, reason }
+        let endpoint = client.endpoint(client.home()).url.clone();
+        Self::Unsupported {
+            endpoint,
+            workload,
+            reason: reason + limitation.suffix(),
+            limitation: Some(limitation),
+        }
     }
 
     /// The workload cannot run, and no [`Limitation`] accounts for that.
     pub(crate) fn cannot_run(client: &Client, workload: &'static str, reason: String) -> Self {
         let endpoint = client.endpoint(client.home()).url.clone();
-        SetUpError::Unsupported { endpoint, workload, reason }.into()
+        Self::Unsupported { endpoint, workload, reason, limitation: None }
     }
 
     /// The server rejected a request that the workload needs. `context` says which, beyond its operation.
@@ -150,7 +133,7 @@ impl PrepareError {
         let reason = format!("it rejects {operation}{context}: {failure}");
         if concerns_access(&failure.error) {
             let endpoint = client.endpoint(client.home()).url.clone();
-            SetUpError::Refused { endpoint, operation, reason: failure.to_string() }.into()
+            Self::Refused { endpoint, operation, reason: failure.to_string() }
         } else if is_unsupported(failure) {
             Self::unsupported(client, workload, reason)
         } else {
@@ -190,18 +173,14 @@ mod tests {
     }
 
     #[test]
-    fn the_released_error_names_the_limitation() {
-        for limitation in [Limitation::NotOffered, Limitation::Untestable] {
-            let error = PrepareError::Limited {
-                limitation,
-                endpoint: "e".into(),
-                workload: "w",
-                reason: "why".into(),
-            };
-            let message = error.released().to_string();
-            assert!(message.starts_with("e cannot run the w workload: why ("), "{message}");
-            assert_eq!(Limitation::of(&message), Some(limitation));
-        }
+    fn a_message_names_the_limitation_at_its_end() {
+        let prefix = "e cannot run the w workload: why";
+        assert_eq!(Limitation::of(&format!("{prefix} (not offered)")), Some(Limitation::NotOffered));
+        assert_eq!(
+            Limitation::of(&format!("{prefix} (cannot be tested here)")),
+            Some(Limitation::Untestable)
+        );
+        assert_eq!(Limitation::of(prefix), None);
     }
 
     #[test]

@@ -16,7 +16,7 @@ use growler_checker::verdict::features::FeatureStatus;
 pub(crate) use growler_checker::verdict::features::FeatureSupport;
 
 use crate::dynamodb::{Answer, Client};
-use crate::set_up::error::{PrepareError, rejects_shape};
+use crate::set_up::error::{SetUpError, rejects_shape};
 use crate::set_up::retry::Retrier;
 
 /// A request shape that a workload can do without.
@@ -166,7 +166,7 @@ pub(crate) async fn rejection<T, F: Future<Output = Answer<T>>>(
     workload: &'static str,
     feature: Feature,
     send: impl Fn() -> F,
-) -> Result<Option<String>, PrepareError> {
+) -> Result<Option<String>, SetUpError> {
     Ok(response(client, workload, feature, send).await?.err())
 }
 
@@ -179,7 +179,7 @@ pub(crate) async fn response<T, F: Future<Output = Answer<T>>>(
     workload: &'static str,
     feature: Feature,
     send: impl Fn() -> F,
-) -> Result<Result<T, String>, PrepareError> {
+) -> Result<Result<T, String>, SetUpError> {
     let retrier = Retrier::new(client, workload);
     loop {
         let failure = match send().await.outcome.into_result() {

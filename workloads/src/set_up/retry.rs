@@ -13,7 +13,7 @@ use parking_lot::Mutex;
 
 use crate::dynamodb::outcome::Seen;
 use crate::dynamodb::{Client, Failure, Request};
-use crate::set_up::error::{PrepareError, SetUpError, is_unsupported};
+use crate::set_up::error::{SetUpError, is_unsupported};
 
 /// How long a responsive server may take. A table that reports being busy gets longer.
 const PATIENCE: Duration = Duration::from_secs(30);
@@ -75,7 +75,7 @@ impl<'a> Retrier<'a> {
     }
 
     /// Sends `request` to one node after the other, until it succeeds, is rejected for good, or the time is up.
-    pub(crate) async fn ask<R: Request>(&self, request: &R) -> Result<R::Output, PrepareError> {
+    pub(crate) async fn ask<R: Request>(&self, request: &R) -> Result<R::Output, SetUpError> {
         let send = |node| async move { self.client.send(node, request).await.outcome.into_result() };
         self.repeat(R::OPERATION, self.client.home(), send).await
     }
@@ -86,7 +86,7 @@ impl<'a> Retrier<'a> {
         operation: &'static str,
         mut node: usize,
         attempt: impl Fn(usize) -> F,
-    ) -> Result<T, PrepareError> {
+    ) -> Result<T, SetUpError> {
         loop {
             match attempt(node).await {
                 Ok(output) => {
@@ -105,7 +105,7 @@ impl<'a> Retrier<'a> {
         node: usize,
         operation: &'static str,
         failure: Failure,
-    ) -> Result<(), PrepareError> {
+    ) -> Result<(), SetUpError> {
         let endpoint = self.client.endpoint(node).url.clone();
         let mut reason = failure.to_string();
         if failure.is_expired_token() {
@@ -121,7 +121,7 @@ impl<'a> Retrier<'a> {
         }
         if is_unsupported(&failure) {
             let reason = format!("it does not support {operation} as requested: {reason}");
-            return Err(PrepareError::unsupported(self.client, self.workload, reason));
+            return Err(SetUpError::unsupported(self.client, self.workload, reason));
         }
         let obstacle = kind_of(&failure);
         let patience = match obstacle {
@@ -129,14 +129,14 @@ impl<'a> Retrier<'a> {
             Obstacle::Unreachable | Obstacle::Malformed => UNREACHABLE_AFTER,
             Obstacle::Timeout => SILENT_FOR,
             Obstacle::NotYet => PATIENCE,
-            Obstacle::Refusal => return Err(SetUpError::Refused { endpoint, operation, reason }.into()),
+            Obstacle::Refusal => return Err(SetUpError::Refused { endpoint, operation, reason }),
         };
         if self.renewed.lock().elapsed() >= patience {
-            return Err(PrepareError::Other(match obstacle {
+            return Err(match obstacle {
                 Obstacle::NotYet => SetUpError::NotReady { endpoint, operation, patience, reason },
                 Obstacle::Malformed => SetUpError::NotUnderstood { endpoint, reason },
                 _ => SetUpError::Unreachable { endpoint, reason },
-            }));
+            });
         }
         // A system that keeps failing is not flooded.
         let pause = (self.renewed.lock().elapsed() / 10).clamp(PAUSE, Duration::from_secs(1));

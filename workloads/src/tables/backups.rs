@@ -12,14 +12,13 @@ use super::tracker;
 use crate::dynamodb::request::DeleteTable;
 use crate::dynamodb::request::backup::{DeleteBackup, ListBackups, UpdateContinuousBackups};
 use crate::dynamodb::{Client, Request};
-use crate::set_up::error::{PrepareError, SetUpError, rejects_shape};
+use crate::set_up::error::{SetUpError, rejects_shape};
 use crate::set_up::retry::Retrier;
 
 const NOT_FOUND: &str = "BackupNotFoundException";
 
 /// A backup on a server.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Backup {
     /// Its name. A run's backups begin like its tables.
     pub name: String,
@@ -49,10 +48,7 @@ async fn list(client: &Client, prefix: &str) -> Result<Option<Vec<Backup>>, SetU
                 return Ok(None);
             }
             Err(failure) => {
-                retrier
-                    .give_up_or_wait(client.home(), ListBackups::OPERATION, failure)
-                    .await
-                    .map_err(PrepareError::released)?;
+                retrier.give_up_or_wait(client.home(), ListBackups::OPERATION, failure).await?;
                 continue;
             }
         };
@@ -83,10 +79,7 @@ pub async fn remove_backup(client: &Client, backup: &Backup) -> Result<(), SetUp
                 let why = format!("cannot delete backup {} yet: {failure}", backup.name);
                 tracker::wait(client, &retrier, node, DeleteBackup::OPERATION, why).await?;
             }
-            _ => retrier
-                .give_up_or_wait(node, DeleteBackup::OPERATION, failure)
-                .await
-                .map_err(PrepareError::released)?,
+            _ => retrier.give_up_or_wait(node, DeleteBackup::OPERATION, failure).await?,
         }
         node += 1;
     }
@@ -98,7 +91,7 @@ pub(crate) async fn enable_recovery(
     client: &Client,
     owner: &'static str,
     request: &UpdateContinuousBackups<'_>,
-) -> Result<(), PrepareError> {
+) -> Result<(), SetUpError> {
     let (retrier, operation) = (Retrier::new(client, owner), UpdateContinuousBackups::OPERATION);
     let mut node = client.home();
     while let Err(failure) = client.send(node, request).await.outcome.into_result() {

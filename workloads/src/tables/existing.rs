@@ -12,7 +12,7 @@ use super::leftovers::{Left, remove_items, within};
 use super::{ONLY, PK, SK, describe_new};
 use crate::dynamodb::request::{DescribeTable, TableDescription};
 use crate::dynamodb::{Client, Request};
-use crate::set_up::error::{PrepareError, SetUpError};
+use crate::set_up::error::SetUpError;
 use crate::set_up::retry::Retrier;
 
 #[derive(Debug)]
@@ -54,7 +54,7 @@ impl Existing {
     }
 
     /// Checks that it exists, is active, and has suitable keys.
-    pub(super) async fn look_at(&self, client: &Client) -> Result<(), PrepareError> {
+    pub(super) async fn look_at(&self, client: &Client) -> Result<(), SetUpError> {
         if let Some(lacks) = self.lacks {
             return Err(self.lacking(client, lacks));
         }
@@ -72,7 +72,7 @@ impl Existing {
                 let why = format!("its table {} {why}", self.name);
                 // A table that lacks only the sort key still serves other workloads.
                 match sort_key(&table, false) {
-                    Ok(_) => PrepareError::untestable(client, self.owner, &why),
+                    Ok(_) => SetUpError::untestable(client, self.owner, &why),
                     Err(_) => self.unfit(client, node, why),
                 }
             })?;
@@ -82,14 +82,14 @@ impl Existing {
     }
 
     /// The workload needs something that only a table of its own can have.
-    pub(super) fn lacking(&self, client: &Client, what: &str) -> PrepareError {
+    pub(super) fn lacking(&self, client: &Client, what: &str) -> SetUpError {
         let why = format!("it needs {what}, so it must create its own table and cannot use {}", self.name);
-        PrepareError::untestable(client, self.owner, &why)
+        SetUpError::untestable(client, self.owner, &why)
     }
 
-    fn unfit(&self, client: &Client, node: usize, reason: String) -> PrepareError {
+    fn unfit(&self, client: &Client, node: usize, reason: String) -> SetUpError {
         let endpoint = client.endpoint(node).url.clone();
-        SetUpError::Unsupported { endpoint, workload: self.owner, reason }.into()
+        SetUpError::Unsupported { endpoint, workload: self.owner, reason, limitation: None }
     }
 
     /// Deletes the run's items. An error says how many remain, and why.

@@ -10,7 +10,7 @@ use super::{ItemKey, describe};
 use crate::dynamodb::request::{DeleteItem, Expressions, ListTables, Query, Scan};
 use crate::dynamodb::{Client, Failure, Item, Pairs, Request, Text};
 use crate::pages;
-use crate::set_up::error::{PrepareError, SetUpError};
+use crate::set_up::error::SetUpError;
 use crate::set_up::retry::Retrier;
 
 /// The workload's name in messages about tables that belong to none.
@@ -50,7 +50,7 @@ pub async fn list(client: &Client, prefix: &str) -> Result<Vec<String>, SetUpErr
     let mut from: Option<String> = None;
     loop {
         let request = ListTables { exclusive_start_table_name: from.as_deref() };
-        let page = retrier.ask(&request).await.map_err(PrepareError::released)?;
+        let page = retrier.ask(&request).await?;
         let is_ours = |name: &String| name.starts_with(prefix) && name.len() <= LONGEST_NAME;
         names.extend(page.table_names.into_iter().filter(is_ours));
         let Some(last) = page.last else { return Ok(names.into_iter().collect()) };
@@ -108,7 +108,7 @@ pub async fn items(client: &Client, table_name: &str, prefix: &str) -> Result<Ve
             ..Scan::default()
         };
         // Each page gets its own deadline, since a large table takes long.
-        let page = Retrier::new(client, LISTER).ask(&scan).await.map_err(PrepareError::released)?;
+        let page = Retrier::new(client, LISTER).ask(&scan).await?;
         found.extend(page.items.iter().filter_map(left).filter(|item| item.pk.starts_with(prefix)));
         let Some(last) = page.last_evaluated_key else { return Ok(found) };
         let key = serde_json::to_string(&last).unwrap_or_default();
@@ -140,7 +140,7 @@ pub async fn remove_items(client: &Client, table_name: &str, items: Vec<Left>) -
     let mut failures = results.into_iter().filter_map(Result::err);
     let Some(first) = failures.next() else { return Ok(()) };
     let (table, items) = (table_name.to_owned(), failures.count() + 1);
-    Err(SetUpError::ItemsLeft { table, items, reason: first.released().to_string() })
+    Err(SetUpError::ItemsLeft { table, items, reason: first.to_string() })
 }
 
 /// All items of these partitions, in a table that has a sort key.
@@ -164,6 +164,6 @@ pub(super) async fn within(
         }
     });
     let lists = lists.buffer_unordered(AT_ONCE).try_collect::<Vec<Vec<Item>>>();
-    let items = lists.await.map_err(PrepareError::released)?;
+    let items = lists.await?;
     Ok(items.iter().flatten().filter_map(left).collect())
 }

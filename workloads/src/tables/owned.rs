@@ -15,7 +15,7 @@ use crate::dynamodb::request::{
     StreamSpecification, TableDescription, UpdateTable, request,
 };
 use crate::dynamodb::{Client, Failure, Outcome, Request};
-use crate::set_up::error::{PrepareError, SetUpError};
+use crate::set_up::error::SetUpError;
 use crate::set_up::retry::Retrier;
 
 /// How long an indeterminate creation may take to apply.
@@ -92,7 +92,7 @@ impl Own {
     }
 
     /// Creates it, and waits until every node shows it as active.
-    pub(super) async fn create(&self, client: &Client) -> Result<(), PrepareError> {
+    pub(super) async fn create(&self, client: &Client) -> Result<(), SetUpError> {
         let retrier = Retrier::new(client, self.owner);
         let mut node = client.home();
         while let Some(failure) = self.ask_for(client, node).await {
@@ -193,11 +193,7 @@ impl Own {
                 tracker::wait(client, &retrier, node, DeleteTable::OPERATION, state).await?;
             } else if let Err(error) = retrier.give_up_or_wait(node, DeleteTable::OPERATION, failure).await {
                 self.find_out(client, node).await;
-                return if self.existence(client) == Existence::Absent {
-                    Ok(())
-                } else {
-                    Err(error.released())
-                };
+                return if self.existence(client) == Existence::Absent { Ok(()) } else { Err(error) };
             }
             node += 1;
         }

@@ -8,7 +8,7 @@ use super::tracker;
 use crate::dynamodb::request::DescribeTable;
 use crate::dynamodb::request::replica::{ReplicaUpdate, Replication, STRONG, UpdateReplicas};
 use crate::dynamodb::{Client, Outcome, Request};
-use crate::set_up::error::{PrepareError, SetUpError, rejects_shape};
+use crate::set_up::error::{SetUpError, rejects_shape};
 use crate::set_up::retry::Retrier;
 
 /// How the replicas of a global table are kept in agreement.
@@ -24,12 +24,12 @@ impl Replicated {
         &["BatchWriteItem", "CreateTableReplica", "DeleteTableReplica", "Query", "Scan", "UpdateItem"];
 }
 
-fn by_region(client: &Client, table: &Own) -> Result<Vec<Client>, PrepareError> {
-    client.by_region().map_err(|error| PrepareError::cannot_run(client, table.owner, error.to_string()))
+fn by_region(client: &Client, table: &Own) -> Result<Vec<Client>, SetUpError> {
+    client.by_region().map_err(|error| SetUpError::cannot_run(client, table.owner, error.to_string()))
 }
 
 /// Creates an independent table in each region.
-pub(super) async fn create_in_each(client: &Client, table: &Own) -> Result<(), PrepareError> {
+pub(super) async fn create_in_each(client: &Client, table: &Own) -> Result<(), SetUpError> {
     for region in by_region(client, table)? {
         table.create(&region).await?;
     }
@@ -37,11 +37,7 @@ pub(super) async fn create_in_each(client: &Client, table: &Own) -> Result<(), P
 }
 
 /// Creates the table in the first region and its replicas in the others, and waits until every node shows all as active.
-pub(super) async fn create_global(
-    client: &Client,
-    table: &Own,
-    mode: Replicated,
-) -> Result<(), PrepareError> {
+pub(super) async fn create_global(client: &Client, table: &Own, mode: Replicated) -> Result<(), SetUpError> {
     let regions = by_region(client, table)?;
     let Some((seed, others)) = regions.split_first() else { return Ok(()) };
     table.create(seed).await?;
@@ -60,7 +56,7 @@ pub(super) async fn create_global(
 }
 
 /// Requests replicas in the regions of `added`.
-async fn add(seed: &Client, table: &Own, added: &[Client], mode: Replicated) -> Result<(), PrepareError> {
+async fn add(seed: &Client, table: &Own, added: &[Client], mode: Replicated) -> Result<(), SetUpError> {
     let creations =
         added.iter().filter_map(Client::region).map(|region_name| ReplicaUpdate::Create { region_name });
     let request = UpdateReplicas {
@@ -94,7 +90,7 @@ async fn add(seed: &Client, table: &Own, added: &[Client], mode: Replicated) -> 
             tracker::wait(seed, &retrier, node, UpdateReplicas::OPERATION, why).await?;
         } else if rejects_shape(&failure) && !may_be_applied {
             note(Existence::Absent);
-            return Err(PrepareError::unsupported(
+            return Err(SetUpError::unsupported(
                 seed,
                 table.owner,
                 format!("it rejects ReplicaUpdates: {failure}"),
@@ -118,7 +114,7 @@ async fn await_replicas(
     table: &Own,
     added: &[Client],
     mode: Replicated,
-) -> Result<(), PrepareError> {
+) -> Result<(), SetUpError> {
     let (retrier, name) = (Retrier::new(client, table.owner), &table.name);
     let mut busy_until = Duration::ZERO;
     loop {
@@ -142,7 +138,7 @@ async fn await_replicas(
                 pending
             }
             (None, Some(ignored)) if retrier.waited() < busy_until + STALE_FOR => ignored,
-            (None, Some(ignored)) => return Err(PrepareError::unsupported(client, table.owner, ignored)),
+            (None, Some(ignored)) => return Err(SetUpError::unsupported(client, table.owner, ignored)),
         };
         tracker::wait(client, &retrier, node, UpdateReplicas::OPERATION, format!("table {name}: {why}"))
             .await?;
@@ -151,7 +147,7 @@ async fn await_replicas(
 
 /// Deletes the table in every region, even if that fails in one.
 pub(super) async fn delete(client: &Client, table: &Own) -> Result<(), SetUpError> {
-    let mut regions = by_region(client, table).map_err(PrepareError::released)?;
+    let mut regions = by_region(client, table)?;
     // AWS protects the table that seeded the others, so it goes last. A strong table is dissolved from there instead.
     let described = Replication::describe(&regions[0], regions[0].home(), &table.name).await;
     if !described.is_ok_and(|seed| seed.is_strong()) {

@@ -32,12 +32,8 @@ pub struct Shape {
     pub distrusts_images: bool,
     /// The clocks of its nodes are made to jump.
     pub clocks_jump: bool,
-}
-
-/// Additions to a [`Shape`], for global tables, restores and TTL. Start from the default.
-#[derive(Debug, Clone)]
-#[non_exhaustive]
-pub struct Options {
+    /// How long a stream or global index gets to catch up.
+    pub catch_up: Deadline,
     /// The region of each node, as in [`ClientOptions::regions`](crate::dynamodb::ClientOptions::regions).
     pub regions: Vec<String>,
     /// The zero of the run's clock.
@@ -57,20 +53,28 @@ pub struct Options {
     /// The consistency model that the run is checked against, if it is known.
     pub promise: Option<String>,
     /// Which cases `api` runs.
-    pub(crate) cases: CasePlan,
+    pub cases: CasePlan,
     /// Whether `upsert` and `rw-register` provoke races on fresh keys.
-    pub(crate) provokes_races: bool,
+    pub provokes_races: bool,
 }
 
-/// The options, with or without the races of `upsert` and `rw-register`.
-#[must_use]
-pub fn with_races(options: Options, provokes_races: bool) -> Options {
-    Options { provokes_races, ..options }
-}
-
-impl Default for Options {
+/// A small, strongly consistent load on a local server.
+impl Default for Shape {
     fn default() -> Self {
+        let convergence = Duration::from_secs(10);
         Self {
+            keys: 4,
+            popularity: Popularity::Uniform,
+            ops_per_key: 100,
+            concurrency: 4,
+            seed: 1,
+            tables: Tables::own("growler-"),
+            mode: Mode::Strong,
+            terms: Terms::default(),
+            convergence,
+            distrusts_images: false,
+            clocks_jump: false,
+            catch_up: Deadline::bound(convergence),
             regions: Vec::new(),
             clock_start: Instant::now(),
             duration: Duration::from_secs(30),
@@ -90,7 +94,6 @@ impl Default for Options {
 
 /// How long a stream or global index gets to catch up after the last write.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Deadline {
     /// How long it is waited for.
     pub wait: Duration,

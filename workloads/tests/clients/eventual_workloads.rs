@@ -10,7 +10,8 @@ use growler_checker::history::{Consistency, Event, EventType, Name, Number, Proc
 use growler_workloads::dynamodb::request::{Expressions, PutItem};
 use growler_workloads::dynamodb::{Ask, Client};
 use growler_workloads::generator::{NOT_A_REPLICA, REPLICA_READ, invocation};
-use growler_workloads::workload::{Completion, Context, Invocation, Mode, Next, SetUpError, Shape, Workload};
+use growler_workloads::set_up::error::SetUpError;
+use growler_workloads::workload::{Completion, Context, Invocation, Mode, Next, Shape, Workload};
 use growler_workloads::{create, workloads};
 use serde_json::{Value, json};
 
@@ -40,7 +41,7 @@ impl Bench {
 
     async fn invoke(&self, op: Invocation) -> Completion {
         let op = Invocation { key: Some("k1".into()), ..op };
-        self.workload.invoke(&self.client, &op).await
+        self.workload.perform(&self.client, &op).await
     }
 
     async fn done(&self, f: &'static str, value: Value) -> Completion {
@@ -59,7 +60,7 @@ impl Bench {
 
 /// Runs a workload's generator with one client, to its end or for so many steps; what was done.
 async fn run(bench: &Bench, steps: u64) -> Vec<(Invocation, Completion)> {
-    let (mut generator, mut done, mut now) = (bench.workload.generator(), Vec::new(), 0);
+    let (mut generator, mut done, mut now) = (bench.workload.generator(&shape()), Vec::new(), 0);
     for step in 0..4 * steps {
         if step == steps {
             generator.finish();
@@ -84,7 +85,7 @@ async fn run(bench: &Bench, steps: u64) -> Vec<(Invocation, Completion)> {
             event
         };
         generator.update(&event(EventType::Invoke, op.value.clone()));
-        let completion = bench.workload.invoke(&bench.client, &op).await;
+        let completion = bench.workload.perform(&bench.client, &op).await;
         let mut ended = event(completion.kind, completion.value.clone());
         let versioning = completion.versioning.as_deref();
         ended.extra_mut().context =
@@ -105,7 +106,16 @@ async fn every_workload_runs_to_its_end_needs_only_what_it_says_and_does_all_of_
             assert_eq!(completion.kind, EventType::Ok, "{name} {op:?}: {completion:?}");
         }
         let functions: BTreeSet<_> = done.iter().map(|(op, _)| op.f.clone()).collect();
-        assert_eq!(functions, bench.workload.functions().into_iter().map(Name::from).collect(), "{name}");
+        assert_eq!(
+            functions,
+            growler_workloads::find(name)
+                .unwrap()
+                .functions(&*bench.workload)
+                .into_iter()
+                .map(Name::from)
+                .collect(),
+            "{name}"
+        );
         bench.workload.tear_down(&bench.client).await.unwrap();
         let operations: BTreeSet<String> =
             bench.server.seen.lock().unwrap().iter().map(|seen| seen.operation.clone()).collect();
@@ -234,7 +244,10 @@ async fn a_node_without_a_part_in_the_key_is_recorded_as_that_and_needs_no_rest(
             )
         })
         .await;
-        assert!(bench.workload.functions().contains(&REPLICA_READ), "it knows replicas: {name}");
+        assert!(
+            growler_workloads::find(name).unwrap().functions(&*bench.workload).contains(&REPLICA_READ),
+            "it knows replicas: {name}"
+        );
         let asked = if name == "set" { json!([1, 2]) } else { Value::Null };
         let refused = bench.invoke(invocation(REPLICA_READ, asked)).await;
         assert_eq!(
@@ -253,7 +266,16 @@ async fn a_server_that_keeps_no_versions_is_read_ordinarily_and_cannot_have_cart
         let done = run(&bench, 300).await;
         assert!(done.iter().all(|(_, completion)| completion.kind == EventType::Ok), "{name}");
         let functions: BTreeSet<_> = done.iter().map(|(op, _)| op.f.clone()).collect();
-        assert_eq!(functions, bench.workload.functions().into_iter().map(Name::from).collect(), "{name}");
+        assert_eq!(
+            functions,
+            growler_workloads::find(name)
+                .unwrap()
+                .functions(&*bench.workload)
+                .into_iter()
+                .map(Name::from)
+                .collect(),
+            "{name}"
+        );
         assert!(!functions.contains(REPLICA_READ) && done.iter().all(|(op, _)| op.context.is_none()));
     }
     let server = Server::start(dynamodb(Gaps::default())).await;

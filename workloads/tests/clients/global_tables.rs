@@ -13,7 +13,7 @@ use growler_workloads::dynamodb::{
 use growler_workloads::generator::invocation;
 use growler_workloads::probe::Canary;
 use growler_workloads::tables::{Tables, Tracker};
-use growler_workloads::workload::{Invocation, Mode, Options, Workload};
+use growler_workloads::workload::{Invocation, Mode, Shape, Workload};
 use serde_json::{Value, json};
 
 use crate::clients::support::{DEADLINE, Reply, Seen, Server, endpoint, shape};
@@ -121,12 +121,12 @@ async fn bench(workload: &str, quirk: Quirk) -> Bench {
     let credentials = Credentials::from_keys("AKIDEXAMPLE", "secret", None);
     let identity = Identity { credentials, region: "local".into(), source: "test".into() };
     let caps = Arc::new(Caps::new(None, Some(1000), None));
-    let (mut client_options, mut options) = (ClientOptions::default(), Options::default());
+    let mut client_options = ClientOptions::default();
     client_options.regions = REGIONS.map(str::to_owned).into();
-    options.regions.clone_from(&client_options.regions);
+    let shape = Shape { regions: client_options.regions.clone(), ..shape(Mode::Strong, 4) };
     let config = ClientConfig { endpoints, identity, timeout: DEADLINE, cacert: None, caps };
     let clients = ClientFactory::with_options(config, client_options).unwrap();
-    let workload = growler_workloads::create_with(workload, &shape(Mode::Strong, 4), &options).unwrap();
+    let workload = growler_workloads::create(workload, &shape).unwrap();
     let tracker = Tracker::new(DEADLINE, |_| ());
     Bench { server, table, client: clients.client(0).unwrap(), clients, workload, tracker }
 }
@@ -169,8 +169,8 @@ async fn a_write_is_signed_for_its_region_and_counted_in_all() {
         node: Some(node),
         ..invocation("write", json!(1))
     };
-    assert_eq!(bench.workload.invoke(&bench.client, &write(2)).await.kind, EventType::Ok);
-    assert_eq!(bench.workload.invoke(&bench.client, &write(1)).await.kind, EventType::Fail);
+    assert_eq!(bench.workload.perform(&bench.client, &write(2)).await.kind, EventType::Ok);
+    assert_eq!(bench.workload.perform(&bench.client, &write(1)).await.kind, EventType::Fail);
     assert_eq!(region(bench.server.seen.lock().unwrap().last().unwrap()), REGIONS[2]);
     assert_eq!(bench.clients.caps().spent(), [1, 3, 0]);
 }
@@ -221,7 +221,7 @@ async fn a_seed_is_deleted_once_its_replicas_are_gone() {
 async fn the_canary_lives_in_every_region() {
     let bench = bench("global-table", Quirk::None).await;
     let canary = Canary::new(&Tables::own("run1-"));
-    canary.set_up(&bench.client).await.unwrap();
+    canary.create_table(&bench.client).await.unwrap();
     canary.mark(&bench.client, 1, 7).await.unwrap();
     let seen = bench.server.seen.lock().unwrap().clone();
     assert_eq!(

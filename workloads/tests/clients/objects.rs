@@ -7,7 +7,7 @@ use growler_checker::promise::Terms;
 use growler_workloads::external::ExternalWorkload;
 use growler_workloads::generator::invocation;
 use growler_workloads::tables::Tables;
-use growler_workloads::workload::{Context, Generator, Invocation, Mode, Next, Popularity, Shape};
+use growler_workloads::workload::{Context, Deadline, Generator, Invocation, Mode, Next, Popularity, Shape};
 use serde_json::{Value, json};
 
 const PATIENCE: Duration = Duration::from_secs(5);
@@ -25,6 +25,8 @@ fn workload(name: &str) -> ExternalWorkload {
         convergence: PATIENCE,
         distrusts_images: false,
         clocks_jump: false,
+        catch_up: Deadline::bound(PATIENCE),
+        ..Shape::default()
     };
     ExternalWorkload::new(name, &shape).unwrap()
 }
@@ -38,7 +40,7 @@ struct Client {
 impl Client {
     fn new(name: &str, nodes: usize) -> Self {
         Self {
-            generator: workload(name).generator(),
+            generator: workload(name).generator(&[]),
             context: Context { time: Duration::ZERO, client: 0, nodes },
         }
     }

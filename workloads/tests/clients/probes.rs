@@ -5,7 +5,8 @@ use crate::clients::support::{Probed, Reply, Seen, Server};
 use growler_checker::history::EventType;
 use growler_workloads::create;
 use growler_workloads::generator::invocation;
-use growler_workloads::workload::{Completion, Invocation, Mode, SetUpError, Workload};
+use growler_workloads::set_up::error::SetUpError;
+use growler_workloads::workload::{Completion, Invocation, Mode, Workload};
 use serde_json::{Value, json};
 
 /// The workload after its probes on a server with this script, what was recorded, and what came of it.
@@ -17,14 +18,17 @@ async fn probe(
     let mut workload = create(name, &crate::clients::support::shape(Mode::Strong, 5)).unwrap();
     workload.set_up(&server.client()).await.unwrap();
     let probed = Probed::default();
-    let found = workload.probe(&server.client(), &probed).await;
+    let found = workload
+        .probe(&server.client(), &probed)
+        .await
+        .map(|notes| notes.iter().map(ToString::to_string).collect());
     (server, workload, probed, found)
 }
 
 /// How a write ends after the probes.
 async fn write(server: &Server, workload: &dyn Workload, value: Value) -> Completion {
     let op = Invocation { key: Some("k1".into()), ..invocation("write", value) };
-    workload.invoke(&server.client(), &op).await
+    workload.perform(&server.client(), &op).await
 }
 
 /// A good server that answers this operation's requests otherwise where `change` says how.
@@ -148,7 +152,7 @@ async fn a_counter_whose_updates_create_no_item_records_that_and_creates_its_ite
         let errors: Vec<_> = probed.ended.lock().unwrap().iter().map(|done| done.error.clone()).collect();
         assert_eq!(errors, [Some(json!("not-created"))], "{error:?}");
         let add = Invocation { key: Some("c0".into()), ..invocation("add", json!(1)) };
-        let done = workload.invoke(&server.client(), &add).await;
+        let done = workload.perform(&server.client(), &add).await;
         assert_eq!((done.kind, done.observed), (EventType::Ok, Some(json!(0))), "{error:?}");
     }
 }

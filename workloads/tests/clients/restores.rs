@@ -9,7 +9,7 @@ use growler_checker::history::EventType;
 use growler_workloads::dynamodb::Client;
 use growler_workloads::generator::invocation;
 use growler_workloads::tables::Tracker;
-use growler_workloads::workload::{Completion, Mode, Options, Shape, Workload};
+use growler_workloads::workload::{Completion, Mode, Shape, Workload};
 use serde_json::{Value, json};
 
 use crate::clients::support::{DEADLINE, Probed, Reply, Seen, Server, shape};
@@ -90,28 +90,32 @@ struct Bench {
 impl Bench {
     /// The run began a minute ago.
     async fn new(state: State) -> Self {
-        let mut options = Options::default();
-        options.clock_start = Instant::now().checked_sub(Duration::from_secs(60)).unwrap();
-        options.table_wait = if state.never_finishes { Duration::from_millis(300) } else { DEADLINE };
+        let clock_start = Instant::now().checked_sub(Duration::from_secs(60)).unwrap();
+        let table_wait = if state.never_finishes { Duration::from_millis(300) } else { DEADLINE };
         let convergence = if state.index_lag == u32::MAX { Duration::from_millis(300) } else { DEADLINE };
-        let shape = Shape { convergence, ..shape(Mode::Strong, 4) };
+        let shape = Shape { convergence, clock_start, table_wait, ..shape(Mode::Strong, 4) };
         let state = Arc::new(Mutex::new(state));
         let shared = Arc::clone(&state);
         let server = Server::start(move |seen| shared.lock().unwrap().respond(seen)).await;
-        let (client, mut workload) =
-            (server.client(), growler_workloads::create_with("restore", &shape, &options).unwrap());
+        let (client, mut workload) = (server.client(), growler_workloads::create("restore", &shape).unwrap());
         workload.set_up(&client).await.unwrap();
-        let notes = workload.probe(&client, &Probed::default()).await.unwrap();
+        let notes = workload
+            .probe(&client, &Probed::default())
+            .await
+            .unwrap()
+            .iter()
+            .map(ToString::to_string)
+            .collect::<Vec<_>>();
         Self { server, state, client, workload, notes }
     }
 
     async fn back_up(&self) -> EventType {
-        self.workload.invoke(&self.client, &invocation(BACKUP, json!(1))).await.kind
+        self.workload.perform(&self.client, &invocation(BACKUP, json!(1))).await.kind
     }
 
     async fn restore(&self, source: Source) -> Completion {
         let op = invocation(RESTORE, Request::new(source, Duration::ZERO, false).to_value());
-        self.workload.invoke(&self.client, &op).await
+        self.workload.perform(&self.client, &op).await
     }
 
     /// The numbers of tables and backups on the server.

@@ -9,7 +9,8 @@ use growler_workloads::dynamodb::request::{
 };
 use growler_workloads::dynamodb::{Answer, Caps, Outcome, Pairs, Request, Text};
 use growler_workloads::generator::invocation;
-use growler_workloads::workload::{Invocation, Mode, SetUpError, Workload};
+use growler_workloads::set_up::error::SetUpError;
+use growler_workloads::workload::{Invocation, Mode, Workload};
 use growler_workloads::{create, tables};
 use serde_json::{Value, json};
 
@@ -228,7 +229,7 @@ async fn a_register_on_a_server_with_empty_maps_is_recorded_as_any_other() {
     let mut workload: Box<dyn Workload> =
         create("cas-register", &crate::clients::support::shape(Mode::Strong, 5)).unwrap();
     workload.set_up(&client).await.unwrap();
-    assert_eq!(workload.probe(&client, &Probed::default()).await.unwrap(), Vec::<String>::new());
+    assert_eq!(workload.probe(&client, &Probed::default()).await.unwrap(), []);
     for (f, value, kind, result, observed) in [
         ("read", Value::Null, EventType::Ok, Value::Null, None),
         ("cas", json!([3, 4]), EventType::Fail, json!([3, 4]), Some(Value::Null)),
@@ -238,7 +239,7 @@ async fn a_register_on_a_server_with_empty_maps_is_recorded_as_any_other() {
         ("cas", json!([null, 5]), EventType::Ok, json!([null, 5]), Some(Value::Null)),
     ] {
         let op = Invocation { key: Some("k1".into()), ..invocation(f, value) };
-        let done = workload.invoke(&client, &op).await;
+        let done = workload.perform(&client, &op).await;
         assert_eq!((done.kind, done.value, done.observed), (kind, result, observed), "{op:?}");
     }
 }

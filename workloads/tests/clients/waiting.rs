@@ -34,7 +34,7 @@ async fn streamed(
 async fn poll(server: &Server, argument: Value) -> Vec<String> {
     let (mut workload, client) = (create("stream", &shape(Mode::Strong, 2)).unwrap(), server.client());
     workload.set_up(&client).await.unwrap();
-    let done = workload.invoke(&client, &invocation("poll", argument)).await;
+    let done = workload.perform(&client, &invocation("poll", argument)).await;
     assert_eq!(done.kind, EventType::Ok, "{done:?}");
     done.value.as_array().unwrap().iter().map(|record| record["shard"].as_str().unwrap().to_owned()).collect()
 }

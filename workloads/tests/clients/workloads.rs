@@ -10,8 +10,9 @@ use growler_checker::history::{Consistency, EventType, Name};
 use growler_workloads::dynamodb::Client;
 use growler_workloads::generator::invocation;
 use growler_workloads::probe::{Canary, Service};
+use growler_workloads::set_up::error::SetUpError;
 use growler_workloads::tables::Tables;
-use growler_workloads::workload::{Completion, Context, Invocation, Mode, Next, SetUpError, Shape, Workload};
+use growler_workloads::workload::{Completion, Context, Invocation, Mode, Next, Shape, Workload};
 use growler_workloads::{create, workloads};
 use serde_json::{Value, json};
 
@@ -34,13 +35,19 @@ impl Bench {
         let mut workload = create(workload, &shape()).unwrap();
         workload.set_up(&client).await.unwrap();
         let probed = Probed::default();
-        let not_offered = workload.probe(&client, &probed).await.unwrap();
+        let not_offered = workload
+            .probe(&client, &probed)
+            .await
+            .unwrap()
+            .iter()
+            .map(ToString::to_string)
+            .collect::<Vec<_>>();
         Self { server, client, workload, not_offered }
     }
 
     async fn invoke(&self, op: Invocation) -> Completion {
         let op = Invocation { key: op.key.or(Some("k1".into())), ..op };
-        self.workload.invoke(&self.client, &op).await
+        self.workload.perform(&self.client, &op).await
     }
 
     /// Invokes, and returns type, value, what was observed, and the error.
@@ -146,7 +153,7 @@ async fn a_failure_keeps_the_argument_and_names_the_error() {
         (op("cas", json!([1, 2])), EventType::Info),
         (op("read", Value::Null), FAIL),
     ] {
-        let done = workload.invoke(&server.client(), &op).await;
+        let done = workload.perform(&server.client(), &op).await;
         assert_eq!((done.kind, done.value.clone(), done.observed.clone()), (kind, op.value, None));
         assert_eq!(done.error, Some(json!("http-500")));
         assert!(!done.is_at_work());
@@ -210,7 +217,7 @@ async fn every_strong_workload_runs_needs_only_what_it_says_and_leaves_no_table(
     for name in ["register", "cas-register", "bank"] {
         let description = workloads().iter().find(|description| description.name == name).unwrap();
         let bench = Bench::new(description.name, Gaps::default()).await;
-        let mut generator = bench.workload.generator();
+        let mut generator = bench.workload.generator(&shape());
         let mut functions = BTreeSet::new();
         for step in 0..300 {
             let context = Context { time: Duration::from_millis(step), client: 0, nodes: 1 };
@@ -218,11 +225,19 @@ async fn every_strong_workload_runs_needs_only_what_it_says_and_leaves_no_table(
                 generator.finish();
             }
             let Next::Op(op) = generator.next(&context) else { break };
-            let done = bench.workload.invoke(&bench.client, &op).await;
+            let done = bench.workload.perform(&bench.client, &op).await;
             assert!(done.is_at_work() || op.f == "transfer", "{op:?}: {done:?}");
             functions.insert(op.f);
         }
-        assert_eq!(functions, bench.workload.functions().into_iter().map(Name::from).collect());
+        assert_eq!(
+            functions,
+            growler_workloads::find(name)
+                .unwrap()
+                .functions(&*bench.workload)
+                .into_iter()
+                .map(Name::from)
+                .collect()
+        );
         bench.workload.tear_down(&bench.client).await.unwrap();
         bench.workload.tear_down(&bench.client).await.unwrap();
         let needs = description.needs.iter().map(|name| (*name).to_owned()).collect();
@@ -245,8 +260,8 @@ async fn the_canary_finds_every_partition_and_asks_the_node_that_it_is_told() {
     })
     .await;
     let (client, canary) = (server.client(), Canary::new(&Tables::own("run1-")));
-    canary.set_up(&client).await.unwrap();
-    let found = canary.discover(&client, 1).await.unwrap();
+    canary.create_table(&client).await.unwrap();
+    let found = canary.find_keys(&client, 1).await.unwrap();
     let expected = [("c0", "p2"), ("c5", "p3"), ("c15", "p4")];
     assert_eq!(found, expected.map(|(key, partition)| (key.to_owned(), partition.to_owned())));
     assert_eq!(canary.ask(&client, 0, "c5", Service::Write).await, Ok(()));
@@ -292,8 +307,8 @@ fn a_system_serves_again_when_it_serves_what_the_workload_asks_for() {
 async fn a_server_that_tells_of_no_partition_is_one() {
     let server = Server::start(dynamodb(Gaps { slow_start: 2, ..Gaps::default() })).await;
     let (client, canary) = (server.client(), Canary::new(&Tables::own("run1-")));
-    canary.set_up(&client).await.unwrap();
-    let found = canary.discover(&client, 1).await.unwrap();
+    canary.create_table(&client).await.unwrap();
+    let found = canary.find_keys(&client, 1).await.unwrap();
     assert_eq!(found, [("c0".to_owned(), "all".to_owned())]);
     canary.tear_down(&client).await.unwrap();
 }

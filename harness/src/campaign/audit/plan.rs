@@ -8,9 +8,9 @@ use anyhow::{Context, ensure};
 use growler_checker::anomaly::dynamodb::ATTRIBUTE_NOT_REMOVED;
 use growler_checker::collections::collect_tree::CollectTree;
 use growler_results::audit::Audit;
-use growler_workloads::audit::{GUARANTEES, Guarantee};
-use growler_workloads::descriptor::TableKind;
-use growler_workloads::registry::{table_kind, table_kind_of};
+use growler_workloads::GUARANTEES;
+use growler_workloads::audit::Guarantee;
+use growler_workloads::descriptor::{Descriptor, TableKind};
 use serde_json::json;
 
 use super::budget::Budget;
@@ -77,7 +77,7 @@ impl Plan {
         let most = if overlap == Overlap::Serial { 1 } else { PARALLEL };
         let is_beside = |row: &Guarantee| {
             overlap == Overlap::BesideExpiry
-                && row.description().and_then(table_kind) == Some(TableKind::Expiring)
+                && row.descriptor().and_then(Descriptor::tables) == Some(TableKind::Expiring)
         };
         let beside =
             guarantees.iter().position(|row| is_beside(row)).filter(|_| count(guarantees.len()) > most);
@@ -263,7 +263,7 @@ impl Plan {
             "{origin} {load:?} of load and {check:?} of checking ({runs} in all, {parallel} at a time{extra})"
         );
         let tables =
-            Vec::from_iter(guarantees.iter().filter_map(|guarantee| table_kind_of(guarantee.workload)));
+            Vec::from_iter(guarantees.iter().filter_map(|guarantee| guarantee.descriptor()?.tables()));
         let mut limits: Vec<_> = std::iter::once(times).chain(options.deadlines(&tables)).collect();
         if let Some(longest) = self.longest {
             let long = guarantees.iter().filter(|one| goals::can_pursue(one)).map(|one| one.workload);
@@ -392,7 +392,7 @@ fn least_load(guarantee: &Guarantee, options: &RunOptions) -> Duration {
     let given = options.get("restore-tolerance").and_then(|value| duration(value.as_str()?).ok());
     let tolerance = given.unwrap_or(Restores::default_tolerance(is_bundled));
     guarantee
-        .description()
+        .descriptor()
         .map_or(Duration::ZERO, |workload| workload.min_duration(tolerance).saturating_mul(5) / 4)
 }
 
@@ -401,7 +401,7 @@ fn in_first_region(guarantee: &Guarantee, options: &RunOptions) -> anyhow::Resul
     let given =
         options.get("endpoint").and_then(|values| serde_json::from_value::<Vec<String>>(values.clone()).ok());
     let endpoints = Endpoints::parse(&given.unwrap_or_default())?;
-    let is_global = guarantee.description().is_some_and(|workload| workload.regions().is_some());
+    let is_global = guarantee.descriptor().is_some_and(|workload| workload.regions().is_some());
     Ok((!is_global && !endpoints.regions.is_empty()).then(|| endpoints.values_in_first_region()))
 }
 

@@ -8,8 +8,9 @@
 use anyhow::{bail, ensure};
 use clap::Args;
 use growler_checker::collections::index_sort::IndexSort;
-use growler_workloads::audit::{GUARANTEES, Guarantee};
-use growler_workloads::workload::Description;
+use growler_workloads::GUARANTEES;
+use growler_workloads::audit::Guarantee;
+use growler_workloads::descriptor::Descriptor;
 
 use crate::spec::API;
 use crate::spec::hint::proposal;
@@ -106,5 +107,5 @@ impl Selection {
 }
 
 pub(super) fn is_opt_in(guarantee: &Guarantee) -> bool {
-    guarantee.description().is_some_and(Description::is_opt_in)
+    guarantee.descriptor().is_some_and(Descriptor::is_opt_in)
 }

@@ -5,7 +5,7 @@ use growler_checker::finding::Facts;
 use growler_checker::finding::facts::api::ApiFacts;
 use growler_results::audit::Answer::{self, Broken, Kept, NotOffered, NotShown};
 use growler_results::suite::{Row, Run, junit, page};
-use growler_workloads::audit::GUARANTEES;
+use growler_workloads::GUARANTEES;
 use serde_json::{Value, json};
 
 use super::*;

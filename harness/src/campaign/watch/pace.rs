@@ -10,7 +10,6 @@ use std::fmt;
 use std::time::Duration;
 
 use growler_workloads::descriptor::TableKind;
-use growler_workloads::registry::table_kind;
 
 use crate::spec::TestSpec;
 
@@ -80,7 +79,7 @@ pub(super) struct Pacer {
 impl Pacer {
     pub(super) fn new(spec: &TestSpec, carried_keys: u8) -> Self {
         let rate = spec.load.rate.unwrap_or(spec.load.concurrency as f64 * CLIENT_RATE);
-        let is_register = table_kind(spec.workload) == Some(TableKind::Plain { carries_keys: true });
+        let is_register = spec.workload.tables() == Some(TableKind::Plain { carries_keys: true });
         let units = if is_register { 1.0 } else { SEVERAL_ITEMS };
         Self {
             requested: Pace { rate, window: spec.load.time, keys: spec.load.keys, pauses: false },

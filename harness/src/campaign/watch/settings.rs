@@ -6,9 +6,7 @@ use std::time::Duration;
 use anyhow::bail;
 use clap::Args;
 use growler_nemesis::fault::properties::Property;
-use growler_workloads::builtin::WORKLOADS;
 use growler_workloads::descriptor::TableKind;
-use growler_workloads::registry::table_kind;
 use growler_workloads::workload::Mode;
 
 use super::alarm::AlarmOptions;
@@ -128,18 +126,20 @@ fn check(options: &WatchOptions, spec: &TestSpec) -> anyhow::Result<()> {
             "a watch cannot use an external client, whose protocol cannot delete old keys; use `growler test`"
         );
     }
-    let Some(TableKind::Plain { carries_keys }) = table_kind(spec.workload) else {
+    let Some(TableKind::Plain { carries_keys }) = spec.workload.tables() else {
         bail!(
             "the {workload} workload needs a table of its own, but a watch's windows share one; use `growler test`"
         );
     };
     let is_current = Mode::of(&spec.promise) == Mode::Strong && spec.promise != "sequential";
     if options.carried_keys > 0 && !(carries_keys && is_current) {
-        let carrying = WORKLOADS.iter().filter(|one| one.tables == TableKind::Plain { carries_keys: true });
+        let carrying = growler_workloads::workloads()
+            .iter()
+            .filter(|one| one.tables() == Some(TableKind::Plain { carries_keys: true }));
         bail!(
             "keys can be carried across windows only by the {} workloads with strong reads, not by {workload} \
              under `{}`; add --carried-keys 0 to watch it without looking for late loss",
-            carrying.map(|one| one.description.name).collect::<Vec<_>>().join(" and "),
+            carrying.map(|one| one.name).collect::<Vec<_>>().join(" and "),
             spec.promise
         );
     }

@@ -27,10 +27,9 @@ use growler_workloads::dynamodb::{
 use growler_workloads::generator::final_reads;
 use growler_workloads::generator::written_once::keys_written_once;
 use growler_workloads::probe::Canary;
-use growler_workloads::registry::DynamoDbWorkload;
-use growler_workloads::set_up::error::PrepareError;
+use growler_workloads::set_up::error::SetUpError;
 use growler_workloads::tables::{Tables, Tracker};
-use growler_workloads::workload::{Executor, Generator, Mode, Sender, Service, SetUpError, Workload};
+use growler_workloads::workload::{Executor, Generator, Mode, Sender, Service, Shape, Workload};
 use growler_workloads::{Observer, audit};
 use tokio::sync::Mutex;
 use tokio::task::JoinSet;
@@ -49,7 +48,7 @@ use crate::run::driver::probing::Probing;
 use crate::run::load::noise;
 use crate::run::progress::Progress;
 use crate::run::recording::exchanges::ExchangeRecorder;
-use crate::run::shape::{options, shape, widened_tolerance};
+use crate::run::shape::{dynamodb_shape, widened_tolerance};
 use crate::run::{Run, faults};
 use crate::spec::TestSpec;
 use crate::target::{Connector, OwnCluster, Route, System};
@@ -61,7 +60,8 @@ const LONG_WAIT: Duration = Duration::from_secs(1);
 pub(crate) struct DynamoDb {
     spec: TestSpec,
     /// The set-up needs exclusive access to the workload, so this `Arc` must not be cloned earlier.
-    workload: Arc<DynamoDbWorkload>,
+    workload: Arc<dyn Workload>,
+    shape: Shape,
     clients: ClientFactory,
     /// Creates clients for the nodes' own endpoints, if the load uses the cluster's shared endpoint.
     direct_clients: Option<ClientFactory>,
@@ -108,16 +108,17 @@ impl DynamoDb {
             run.progress.say(&note);
             run.notes.warnings.push(note);
         }
-        let options = options(&spec, run.clock, &plan);
-        let workload = DynamoDbWorkload::new(spec.workload.name, &shape(&spec, tables), &options)?;
-        run.exchanges.observer = Observer::new(&workload, &clients);
+        let shape = dynamodb_shape(&spec, tables, run.clock, &plan);
+        let workload = growler_workloads::create(spec.workload.name, &shape)?;
+        run.exchanges.observer = Observer::new(&*workload, &clients);
         let progress = run.progress.clone();
 
         let route = system.route(&spec);
         let client = Arc::new(clients.client(0)?);
         route.leader().inspect(|leader| leader.steer(&client));
         Ok(Self {
-            workload: Arc::new(workload),
+            workload: workload.into(),
+            shape,
             client,
             route: route.clone(),
             search: LeaderSearch::new(&clients)?,
@@ -161,15 +162,15 @@ impl DynamoDb {
 
 impl Criteria for DynamoDb {
     fn checks(&self, promise: &str) -> Vec<Box<dyn Check>> {
-        self.workload.checks(promise)
+        self.spec.workload.checks(&self.shape, promise)
     }
 
     fn functions(&self) -> Vec<&str> {
-        self.workload.functions()
+        self.spec.workload.functions(&*self.workload)
     }
 
     fn races(&self) -> bool {
-        self.workload.races()
+        self.spec.workload.scenario.races
     }
 }
 
@@ -181,22 +182,24 @@ fn direct_clients(system: &System, connector: &Connector, timeout: Duration) -> 
 }
 
 /// Classifies an error of the set-up, which decides the run's exit code.
-fn failure(error: PrepareError) -> SetUpFailure {
+fn failure(error: SetUpError) -> SetUpFailure {
     let failure: fn(String) -> SetUpFailure = match error {
-        PrepareError::Limited { limitation: audit::Limitation::NotOffered, .. } => {
+        SetUpError::Unsupported { limitation: Some(audit::Limitation::NotOffered), .. } => {
             |why| SetUpFailure::Limited(Limitation::NotOffered, why)
         }
-        PrepareError::Limited { .. } => |why| SetUpFailure::Limited(Limitation::Untestable, why),
-        PrepareError::Other(SetUpError::Unsupported { .. }) => SetUpFailure::Usage,
-        PrepareError::Other(_) => SetUpFailure::Environment,
+        SetUpError::Unsupported { limitation: Some(_), .. } => {
+            |why| SetUpFailure::Limited(Limitation::Untestable, why)
+        }
+        SetUpError::Unsupported { limitation: None, .. } => SetUpFailure::Usage,
+        _ => SetUpFailure::Environment,
     };
-    failure(error.released().to_string())
+    failure(error.to_string())
 }
 
 /// Assembles the result of a successful set-up, and takes the events that it recorded out of `journal`. `keys` are the probe
 /// keys, as `(key, partition)`.
 fn prepared(
-    workload: &DynamoDbWorkload,
+    workload: &dyn Workload,
     journal: &Probing,
     keys: Vec<(String, String)>,
     notes: Vec<Note>,
@@ -219,11 +222,11 @@ impl Driver for DynamoDb {
             if let Some(leader) = route.leader() {
                 search.run(leader, canary).await?;
             }
-            workload.prepare(client).await?;
+            workload.set_up(client).await?;
             canary.create_table(client).await?;
             marks.get_mut().spawn(keep_marking(Arc::clone(canary), Arc::clone(client)));
             let keys = canary.find_keys(client, client.nodes()).await?;
-            let notes = workload.probe_features(client, &*journal).await?;
+            let notes = workload.probe(client, &*journal).await?;
             exchanges.record_set_up(exchange::take());
             Ok(prepared(workload, journal, keys, notes))
         });
@@ -259,7 +262,7 @@ impl Driver for DynamoDb {
     }
 
     fn generator(&self) -> Box<dyn Generator> {
-        self.workload.generator_until(self.spec.deadlines.catch_up)
+        self.workload.generator(&self.shape)
     }
 
     fn hindrance(&self, _node: Option<&str>, _round: &Round) -> Option<String> {

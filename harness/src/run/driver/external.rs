@@ -119,7 +119,7 @@ impl External {
         let pool = Pool {
             workload: match spec.custom_model() {
                 Some(model) => Box::new(CustomWorkload { model: model.clone(), shape }),
-                None => Box::new(ExternalWorkload::new(spec.workload.name, &shape)?.against(&spec.promise)),
+                None => Box::new(ExternalWorkload::new(spec.workload.name, &shape)?),
             },
             interrupt: run.interrupt.clone(),
             probers: (0..endpoints.len()).map(prober).collect(),

@@ -8,7 +8,6 @@ use std::time::Duration;
 
 use growler_workloads::builtin::api::sweep_operations;
 use growler_workloads::descriptor::cost::{Cost, Load, Spending, spending};
-use growler_workloads::registry::descriptor;
 use growler_workloads::workload::Mode;
 
 use crate::clock::nanoseconds;
@@ -139,5 +138,5 @@ fn cost(spec: &TestSpec, operations: f64, time: Duration) -> Cost {
         regions: spec.target.region_count().max(1) as f64,
         is_remote: is_remote(spec),
     };
-    descriptor(spec.workload.name).map(|workload| (workload.cost)(&load)).unwrap_or_default()
+    spec.workload.dynamodb.map(|workload| (workload.cost)(&load)).unwrap_or_default()
 }

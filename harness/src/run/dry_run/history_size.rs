@@ -5,7 +5,6 @@
 
 use growler_checker::transactions::Isolation;
 use growler_workloads::descriptor::cost::Footprint;
-use growler_workloads::registry::descriptor;
 use nix::sys::statvfs::statvfs;
 
 use super::estimate::{LATENCY, operations};
@@ -27,7 +26,7 @@ struct Size {
 
 impl Size {
     fn of(spec: &TestSpec) -> Self {
-        let workload = descriptor(spec.workload.name);
+        let workload = spec.workload.dynamodb;
         let requests = operations(spec).min(spec.load.caps[0].map_or(f64::INFINITY, |cap| cap as f64));
         let terms = terms(spec);
         Self {

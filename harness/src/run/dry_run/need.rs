@@ -20,7 +20,6 @@ use growler_results::verdict::OPEN_MIN;
 use growler_workloads::builtin::api::REMOTE_SESSIONS;
 use growler_workloads::descriptor::TableKind;
 use growler_workloads::descriptor::cost::{Contribution, Spending};
-use growler_workloads::registry::{descriptor, table_kind};
 use growler_workloads::tables::Tables;
 use growler_workloads::workload::{Context, Invocation, Next};
 
@@ -67,7 +66,7 @@ pub(crate) struct Need<'s> {
 impl<'s> Need<'s> {
     pub(crate) fn of(spec: &'s TestSpec, min_ok: u64) -> Self {
         let (options, load) = (&spec.options, &spec.load);
-        let builtin = descriptor(spec.workload.name).map(|workload| workload.contribution);
+        let builtin = spec.workload.dynamodb.map(|workload| workload.contribution);
         let mut each = match builtin {
             Some(each) if spec.client.is_none() => each,
             _ => Contribution { ok: builtin.map_or(1.0, |each| each.ok.min(1.0)), contended: 0.0 },
@@ -87,7 +86,7 @@ impl<'s> Need<'s> {
             each.contended = 0.0;
         }
         let latency = if is_distant { REMOTE_LATENCY } else { LATENCY.as_secs_f64() };
-        let clients = match table_kind(spec.workload) {
+        let clients = match spec.workload.tables() {
             Some(TableKind::Generated { has_indexes: true }) if is_remote(spec) => {
                 options.concurrency.unwrap_or(REMOTE_SESSIONS)
             }
@@ -194,8 +193,8 @@ pub(crate) fn sampled_share(spec: &TestSpec, objective: &Objective) -> Option<f6
 /// operation succeeded, until it has more than `wanted` such operations or `DRAWS` is reached. `None` if it draws none, or
 /// the run has an external client.
 fn drawn_share(spec: &TestSpec, figure: &Figure, wanted: u64) -> Option<f64> {
-    let workload = growler_workloads::create(spec.workload.name, &shape(spec, Tables::own("growler-")));
-    let mut generator = workload.ok().filter(|_| spec.client.is_none())?.generator();
+    let shape = shape(spec, Tables::own("growler-"));
+    let mut generator = spec.workload.create(&shape).filter(|_| spec.client.is_none())?.generator(&shape);
     let is_sample =
         |op: &Invocation| Figure::new(Some(op.f.as_str()), figure.scope, figure.metric) == *figure;
     let (mut drawn, mut samples) = (0_u64, 0_u64);

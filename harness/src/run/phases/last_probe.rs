@@ -6,7 +6,6 @@
 use growler_results::verdict::node_events::{NodeEvent, Occasion, Time};
 use growler_results::verdict::nodes::{Readability, judge_nodes};
 use growler_workloads::descriptor::TableKind;
-use growler_workloads::registry::table_kind;
 use growler_workloads::workload::Mode;
 
 use super::Scene;
@@ -59,7 +58,7 @@ impl Run {
     /// Whether the final reads are strongly consistent, and read nothing that lags, such as a stream or an index. They are then
     /// valid even if replicas have not caught up.
     pub(super) fn has_strong_final_reads(&self) -> bool {
-        let lagging = table_kind(self.spec.workload).and_then(TableKind::lagging_part);
+        let lagging = self.spec.workload.tables().and_then(TableKind::lagging_part);
         Mode::of(&self.spec.promise) == Mode::Strong && lagging.is_none()
     }
 }

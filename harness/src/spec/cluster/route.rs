@@ -21,9 +21,8 @@ use std::net::SocketAddr;
 
 use anyhow::ensure;
 use growler_nemesis::network::switch::SwitchNetwork;
+use growler_workloads::descriptor::Descriptor;
 use growler_workloads::descriptor::TableKind;
-use growler_workloads::registry::table_kind;
-use growler_workloads::workload::Description;
 use itertools::Itertools;
 use serde::Deserialize;
 
@@ -64,8 +63,8 @@ pub(crate) struct SharedEndpoint {
 }
 
 /// Whether this workload checks error responses too, as `api` does, so that it would report a follower's rejection as wrong.
-pub(crate) fn judges_errors(workload: &Description) -> bool {
-    matches!(table_kind(workload), Some(TableKind::Generated { .. }))
+pub(crate) fn judges_errors(workload: &Descriptor) -> bool {
+    matches!(workload.tables(), Some(TableKind::Generated { .. }))
 }
 
 impl Written {
@@ -185,11 +184,11 @@ impl ClusterFile {
 
     /// Rejects a workload that cannot work over this route: `cart` behind a top-level `endpoint`, or one that checks error
     /// responses, with `leader-only` and faults.
-    pub(crate) fn check_route(&self, workload: &Description, has_faults: bool) -> anyhow::Result<()> {
+    pub(crate) fn check_route(&self, workload: &Descriptor, has_faults: bool) -> anyhow::Result<()> {
         let name = workload.name;
         let is_shared = self.shared_endpoint.as_ref().is_some_and(|shared| shared.is_declared);
         ensure!(
-            !(is_shared && workload.model == "cart" && table_kind(workload).is_some()),
+            !(is_shared && workload.model == "cart" && workload.tables().is_some()),
             "the {name} workload reads each replica, which it cannot through the cluster's `endpoint`"
         );
 

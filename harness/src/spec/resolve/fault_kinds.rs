@@ -8,7 +8,7 @@ use growler_nemesis::DEFAULT_FAULTS;
 use growler_nemesis::fault::properties::Property;
 use growler_nemesis::stage::Capability;
 use growler_store::node::Style;
-use growler_workloads::workload::Description;
+use growler_workloads::descriptor::Descriptor;
 
 use super::{each_once, fixed_plan, planner};
 use crate::spec::{Store, Target, TestOptions, needs};
@@ -24,7 +24,7 @@ const RESTORE_FAULTS: &[&str] = &["partition", "kill", "pause"];
 
 pub(super) fn find_faults(
     options: &TestOptions,
-    workload: &Description,
+    workload: &Descriptor,
     target: &Target,
 ) -> anyhow::Result<Vec<String>> {
     if options.faults.is_empty() && options.case.is_none() {

@@ -31,7 +31,6 @@ use growler_nemesis::scenario::catalogue::built_in_scenarios;
 use growler_nemesis::scenario::disk_scenarios::DISK_SCENARIOS;
 use growler_results::baseline::{Gate, Planner};
 use growler_workloads::descriptor::TableKind;
-use growler_workloads::registry::table_kind;
 
 use crate::mechanism::Mechanism;
 use crate::spec::options::{PLAN_RANDOM, PLAN_SCENARIOS};
@@ -150,7 +149,7 @@ fn has_timed_faults(gate: &Gate, spec: &TestSpec) -> bool {
 fn needs_timed_plan(spec: &TestSpec) -> Option<&'static str> {
     let kinds = &spec.faults.kinds;
     if Property::RaisesLoad.holds_for_any(kinds)
-        || matches!(table_kind(spec.workload), Some(TableKind::Neighbours))
+        || matches!(spec.workload.tables(), Some(TableKind::Neighbours))
     {
         Some("surges and noise are measured against long periods without faults")
     } else if spec.workload.needs_archive() && Property::MovesClocks.holds_for_any(kinds) {

@@ -8,12 +8,17 @@ use growler_checker::history::{Event, EventType, History, Number, Process};
 use growler_checker::promise::Terms;
 use growler_checker::verdict::{Budget, Validity};
 use growler_workloads::Observer;
+use growler_workloads::descriptor::Descriptor;
 use growler_workloads::dynamodb::{Caps, Client, ClientConfig, ClientFactory, Endpoint, Identity, exchange};
 use growler_workloads::tables::Tables;
-use growler_workloads::workload::{Completion, Invocation, Journal, Mode, Popularity, Shape, Workload};
+use growler_workloads::workload::{
+    Completion, Deadline, Invocation, Journal, Mode, Popularity, Shape, Workload,
+};
 use parking_lot::Mutex;
 
 pub(super) struct Session {
+    descriptor: &'static Descriptor,
+    pub(super) shape: Shape,
     pub(super) workload: Box<dyn Workload>,
     pub(super) observer: Observer,
     pub(super) client: Client,
@@ -55,6 +60,8 @@ impl Session {
             convergence: Duration::from_millis(if name == "stream" { 200 } else { 600_000 }),
             distrusts_images: false,
             clocks_jump: true,
+            catch_up: Deadline::bound(Duration::from_millis(if name == "stream" { 200 } else { 600_000 })),
+            ..Shape::default()
         };
         let (mut workload, client) =
             (growler_workloads::create(name, &shape).unwrap(), clients.client(0).unwrap());
@@ -63,13 +70,22 @@ impl Session {
         workload.probe(&client, &probes).await.unwrap();
         let probes = probes.0.into_inner().into_iter().zip(probes.1.into_inner()).enumerate();
         let history = probes.map(|(at, (op, completion))| events(at, &op, &completion)).collect();
-        Self { observer: Observer::new(&*workload, &clients).unwrap(), workload, client, clients, history }
+        let descriptor = growler_workloads::find(name).unwrap();
+        Self {
+            descriptor,
+            shape,
+            observer: Observer::new(&*workload, &clients).unwrap(),
+            workload,
+            client,
+            clients,
+            history,
+        }
     }
 
     /// Sends the next operation, and returns its events without recording them.
     pub(super) async fn send(&self, op: &Invocation) -> Vec<Event> {
         let _ = exchange::take();
-        let mut events = events(self.history.len(), op, &self.workload.invoke(&self.client, op).await);
+        let mut events = events(self.history.len(), op, &self.workload.perform(&self.client, op).await);
         let first = events.iter_mut().find(|event| event.kind != EventType::Invoke).unwrap();
         first.value = first.value.clone().derived_from(self.observer.observe(&mut exchange::take()));
         // Through JSON, as a history is stored.
@@ -95,7 +111,7 @@ impl Session {
             .map(|(event, index)| Event { index, time: index * 100_000_000, ..event.clone() })
             .collect();
         let history = History::new(&events).unwrap();
-        let mut checks = self.workload.checks(self.workload.description().promises[0]);
+        let mut checks = self.descriptor.checks(&self.shape, self.descriptor.promises[0]);
         add_checks(&mut checks, &history, false);
         let mut worst = Validity::Valid;
         for check in checks.iter().rev() {

@@ -3,8 +3,8 @@
 use growler_checker::api::{Feature, Kind};
 
 use super::*;
-use crate::audit::GUARANTEES;
 use crate::audit::request_defect::RequestDefect;
+use crate::registry::GUARANTEES;
 
 /// Parses `workload anomaly facet call...`.
 fn evidence(line: &'static str) -> Evidence {

@@ -70,18 +70,14 @@ impl LiveTables {
         Ok(arns)
     }
 
-    async fn create(&self, client: &Client, schema: &Schema) -> Result<(), PrepareError> {
+    async fn create(&self, client: &Client, schema: &Schema) -> Result<(), SetUpError> {
         let table = Arc::new(self.destination.defined(self.workload, schema));
         self.tables.lock().push(Arc::clone(&table));
         table.create(client).await
     }
 
     /// Creates a table, without the stream or the indexes if the server rejects them.
-    pub(super) async fn set_up(
-        &self,
-        client: &Client,
-        schema: &mut Schema,
-    ) -> Result<Features, PrepareError> {
+    pub(super) async fn set_up(&self, client: &Client, schema: &mut Schema) -> Result<Features, SetUpError> {
         let mut fallbacks = fallbacks(schema).into_iter();
         let mut rejected: &[Feature] = &[];
         while let Err(error) = self.create(client, schema).await {
@@ -106,7 +102,7 @@ impl LiveTables {
     }
 
     /// Returns why its stream cannot be read, if it cannot.
-    async fn open_stream(&self, client: &Client, schema: &Schema) -> Result<Option<String>, PrepareError> {
+    async fn open_stream(&self, client: &Client, schema: &Schema) -> Result<Option<String>, SetUpError> {
         if schema.stream.is_none() {
             return Ok(None);
         }
@@ -158,7 +154,7 @@ impl LiveTables {
         let _turn = self.replacing.lock().await;
         let result = match self.create(client, schema).await {
             Ok(()) => work.await,
-            Err(error) => Err(Failure::new("table-not-ready", error.released().to_string())),
+            Err(error) => Err(Failure::new("table-not-ready", error.to_string())),
         };
 
         // The tear-down tries again, and reports a table that remains.
@@ -167,10 +163,10 @@ impl LiveTables {
     }
 
     async fn add(&self, client: &Client, schema: &Schema) -> Result<(), String> {
-        self.create(client, schema).await.map_err(|error| error.released().to_string())?;
+        self.create(client, schema).await.map_err(|error| error.to_string())?;
         self.open_stream(client, schema)
             .await
-            .map_err(|error| error.released().to_string())?
+            .map_err(|error| error.to_string())?
             .map_or(Ok(()), |why| Err(format!("it has no stream ({why})")))
     }
 
@@ -185,12 +181,8 @@ impl LiveTables {
     }
 }
 
-fn may_accept_simpler_table(error: &PrepareError) -> bool {
-    matches!(
-        error,
-        PrepareError::Limited { .. }
-            | PrepareError::Other(SetUpError::Refused { .. } | SetUpError::Unsupported { .. })
-    )
+fn may_accept_simpler_table(error: &SetUpError) -> bool {
+    matches!(error, SetUpError::Refused { .. } | SetUpError::Unsupported { .. })
 }
 
 /// The optional features that a table uses.

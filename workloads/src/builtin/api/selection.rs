@@ -170,7 +170,7 @@ impl Selection {
         !self.server.missing_operations.contains(request.operation())
     }
 
-    /// Earlier releases recorded the responses of a missing operation, and not whether it worked. A gate compares those.
+    /// A baseline may hold the responses of a missing operation, and not say whether it worked. A gate compares those.
     fn was_recorded_without(&self, case: &ApiCase, operation: &str) -> bool {
         !self.plan.is_update
             && self.plan.recorded.contains(&case.id)

@@ -59,7 +59,7 @@ impl StreamState {
 pub(super) fn answer(result: Result<Value, Failure>) -> Answer<Value> {
     match result {
         Ok(response) => Outcome::Ok(response).into(),
-        // A policy for an earlier release lacks UpdateTable. A repetition would not change that.
+        // An IAM policy may lack UpdateTable. A repetition would not change that.
         Err(failure) if rejection(&failure).is_some() || is_denial(&failure) => {
             Outcome::Ok(json!({"Error": failure.error, "Message": failure.message})).into()
         }

@@ -228,7 +228,8 @@ mod tests {
 
     /// The seconds at which the global index is read at the end, and whether as eventual, if it shows this value.
     fn final_index_reads(shown: i64, deadline: Deadline) -> Vec<(u64, bool)> {
-        let mut generator = crate::create("index", &shape()).unwrap().generator_until(deadline);
+        let shape = Shape { catch_up: deadline, ..shape() };
+        let mut generator = crate::create("index", &shape).unwrap().generator(&shape);
         generator.finish();
         let (mut reads, mut second) = (Vec::new(), 0);
         while let Next::Op(first) =
@@ -253,8 +254,8 @@ mod tests {
     fn an_index_is_added_to_a_remote_table_only_in_a_long_run() {
         for (is_remote, minutes, expected) in [(false, 1, true), (true, 19, false), (true, 20, true)] {
             let duration = Duration::from_secs(60 * minutes);
-            let options = crate::workload::Options { is_remote, duration, ..Default::default() };
-            let mut generator = crate::create_with("index", &shape(), &options).unwrap().generator();
+            let shape = Shape { is_remote, duration, ..shape() };
+            let mut generator = crate::create("index", &shape).unwrap().generator(&shape);
             let is_added = (0..10).any(|second| {
                 let context = Context { time: Duration::from_secs(second), client: 0, nodes: 1 };
                 matches!(generator.next(&context), Next::Op(op) if op.f == INDEX_STATUS)

@@ -39,30 +39,30 @@ pub(crate) struct Mix {
 }
 
 pub(crate) static ITEM: Descriptor = Descriptor {
-    description: Description {
-        name: "item",
-        about: "Updates of several attributes, read by every API call: no read may see half an update",
-        stores: &["leader"],
-        model: "register",
-        promises: &["linearizable", "dynamodb-region"],
-        needs: table_and!["PutItem", "UpdateItem", "GetItem"],
-        lags: false,
-    },
+    name: "item",
+    about: "Updates of several attributes, read by every API call: no read may see half an update",
+    stores: &["leader"],
+    model: "register",
+    promises: &["linearizable", "dynamodb-region"],
+    needs: table_and!["PutItem", "UpdateItem", "GetItem"],
+    lags: false,
     scenario: Scenario { functions: &["write", "read"], races: true, checks: model_checks },
-    promised: promised::ITEMS,
-    dynamodb: |shape, _| Box::new(Items::new(&ITEM.description, &ITEM_MIX, shape)),
-    tables: TableKind::Plain { carries_keys: false },
-    actions: &["BatchGetItem", "Query", "Scan"],
-    cost: |load| {
-        Cost::new(spending(1.45, 0.58, 0.0, 1.5), ITEM_MIX.items_in(load), spending(4.0, 1.5, 0.0, 3.0))
-    },
-    contribution: Contribution { ok: 2.5, contended: 0.007 },
-    footprint: Footprint { disk_bytes: 380, memory_bytes: 700, has_checks_across_keys: false },
-    audit: Some(Audited {
-        position: 5,
-        statement: "an update of several attributes is atomic",
-        source: Audited::TRANSACTIONS,
-        causes: &[Cause::TornItems],
+    dynamodb: Some(DynamoDb {
+        create: |shape| Box::new(Items::new(&ITEM, &ITEM_MIX, shape)),
+        promised: promised::ITEMS,
+        tables: TableKind::Plain { carries_keys: false },
+        actions: &["BatchGetItem", "Query", "Scan"],
+        cost: |load| {
+            Cost::new(spending(1.45, 0.58, 0.0, 1.5), ITEM_MIX.items_in(load), spending(4.0, 1.5, 0.0, 3.0))
+        },
+        contribution: Contribution { ok: 2.5, contended: 0.007 },
+        footprint: Footprint { disk_bytes: 380, memory_bytes: 700, has_checks_across_keys: false },
+        audit: Some(Audited {
+            position: 5,
+            statement: "an update of several attributes is atomic",
+            source: Audited::TRANSACTIONS,
+            causes: &[Cause::TornItems],
+        }),
     }),
     external: None,
 };
@@ -77,31 +77,31 @@ pub(super) static ITEM_MIX: Mix = Mix {
 };
 
 pub(crate) static BATCHES: Descriptor = Descriptor {
-    description: Description {
-        name: "batch",
-        about: "BatchWriteItem and BatchGetItem of many items: exactly what is not listed as unprocessed is applied",
-        stores: &["leader"],
-        model: "register",
-        promises: &["linearizable", "dynamodb-region"],
-        needs: table_and!["PutItem", "GetItem", "BatchWriteItem", "BatchGetItem"],
-        lags: false,
-    },
+    name: "batch",
+    about: "BatchWriteItem and BatchGetItem of many items: exactly what is not listed as unprocessed is applied",
+    stores: &["leader"],
+    model: "register",
+    promises: &["linearizable", "dynamodb-region"],
+    needs: table_and!["PutItem", "GetItem", "BatchWriteItem", "BatchGetItem"],
+    lags: false,
     scenario: Scenario { functions: &["write", "read"], races: true, checks: model_checks },
-    promised: promised::ITEMS,
-    dynamodb: |shape, _| Box::new(Items::new(&BATCHES.description, &BATCH_MIX, shape)),
-    tables: TableKind::Plain { carries_keys: false },
-    actions: &["DeleteItem"],
-    cost: |load| {
-        let items = BATCH_MIX.items_in(load) + (0.58 * load.operations).min(COLD as f64);
-        Cost::new(spending(1.0, 2.1, 0.0, 4.2), items, load.final_read(0.1, 1.0))
-    },
-    contribution: Contribution { ok: 5.0, contended: 0.004 },
-    footprint: Footprint { disk_bytes: 340, memory_bytes: 900, has_checks_across_keys: false },
-    audit: Some(Audited {
-        position: 8,
-        statement: "a batch processes exactly the items that it does not list as unprocessed",
-        source: "API Reference, BatchWriteItem",
-        causes: &[Cause::BatchWrites, Cause::BatchReads],
+    dynamodb: Some(DynamoDb {
+        create: |shape| Box::new(Items::new(&BATCHES, &BATCH_MIX, shape)),
+        promised: promised::ITEMS,
+        tables: TableKind::Plain { carries_keys: false },
+        actions: &["DeleteItem"],
+        cost: |load| {
+            let items = BATCH_MIX.items_in(load) + (0.58 * load.operations).min(COLD as f64);
+            Cost::new(spending(1.0, 2.1, 0.0, 4.2), items, load.final_read(0.1, 1.0))
+        },
+        contribution: Contribution { ok: 5.0, contended: 0.004 },
+        footprint: Footprint { disk_bytes: 340, memory_bytes: 900, has_checks_across_keys: false },
+        audit: Some(Audited {
+            position: 8,
+            statement: "a batch processes exactly the items that it does not list as unprocessed",
+            source: "API Reference, BatchWriteItem",
+            causes: &[Cause::BatchWrites, Cause::BatchReads],
+        }),
     }),
     external: None,
 };
@@ -115,30 +115,30 @@ pub(super) static BATCH_MIX: Mix = Mix {
 };
 
 pub(crate) static CANCEL: Descriptor = Descriptor {
-    description: Description {
-        name: "cancel",
-        about: "Transactions that always fail a condition, beside plain writers: they must have no effect",
-        stores: &["leader"],
-        model: "cas-register",
-        promises: &["linearizable", "dynamodb-region"],
-        needs: table_and!["PutItem", "DeleteItem", "GetItem", "TransactWriteItems"],
-        lags: false,
-    },
+    name: "cancel",
+    about: "Transactions that always fail a condition, beside plain writers: they must have no effect",
+    stores: &["leader"],
+    model: "cas-register",
+    promises: &["linearizable", "dynamodb-region"],
+    needs: table_and!["PutItem", "DeleteItem", "GetItem", "TransactWriteItems"],
+    lags: false,
     scenario: Scenario { functions: &["write", "read"], races: true, checks: model_checks },
-    promised: promised::ITEMS,
-    dynamodb: |shape, _| Box::new(Items::new(&CANCEL.description, &CANCEL_MIX, shape)),
-    tables: TableKind::Plain { carries_keys: false },
-    actions: &["Query"],
-    cost: |load| {
-        Cost::new(spending(1.33, 0.4, 0.68, 0.9), CANCEL_MIX.items_in(load), load.final_read(1.4, 1.4))
-    },
-    contribution: Contribution { ok: 1.7, contended: 0.005 },
-    footprint: Footprint { disk_bytes: 370, memory_bytes: 700, has_checks_across_keys: false },
-    audit: Some(Audited {
-        position: 15,
-        statement: "a cancelled transaction has no effect, and undoes no other write",
-        source: Audited::TRANSACTIONS,
-        causes: &[Cause::Cancellation],
+    dynamodb: Some(DynamoDb {
+        create: |shape| Box::new(Items::new(&CANCEL, &CANCEL_MIX, shape)),
+        promised: promised::ITEMS,
+        tables: TableKind::Plain { carries_keys: false },
+        actions: &["Query"],
+        cost: |load| {
+            Cost::new(spending(1.33, 0.4, 0.68, 0.9), CANCEL_MIX.items_in(load), load.final_read(1.4, 1.4))
+        },
+        contribution: Contribution { ok: 1.7, contended: 0.005 },
+        footprint: Footprint { disk_bytes: 370, memory_bytes: 700, has_checks_across_keys: false },
+        audit: Some(Audited {
+            position: 15,
+            statement: "a cancelled transaction has no effect, and undoes no other write",
+            source: Audited::TRANSACTIONS,
+            causes: &[Cause::Cancellation],
+        }),
     }),
     external: None,
 };
@@ -152,36 +152,34 @@ pub(super) static CANCEL_MIX: Mix = Mix {
 };
 
 pub(crate) static UPSERT: Descriptor = Descriptor {
-    description: Description {
-        name: "upsert",
-        about: "Clients that race to create the same item, which is then deleted: exactly one succeeds",
-        stores: &["leader"],
-        model: "cas-register",
-        promises: &["linearizable", "dynamodb-region"],
-        needs: table_and!["PutItem", "UpdateItem", "DeleteItem", "GetItem"],
-        lags: false,
-    },
+    name: "upsert",
+    about: "Clients that race to create the same item, which is then deleted: exactly one succeeds",
+    stores: &["leader"],
+    model: "cas-register",
+    promises: &["linearizable", "dynamodb-region"],
+    needs: table_and!["PutItem", "UpdateItem", "DeleteItem", "GetItem"],
+    lags: false,
     scenario: Scenario { functions: &["write", "read", "cas"], races: true, checks: model_checks },
-    promised: promised::ITEMS,
-    dynamodb: |shape, options| {
-        Box::new(Items::new(&UPSERT.description, &UPSERT_MIX, shape).with_races(shape, options))
-    },
-    tables: TableKind::Plain { carries_keys: false },
-    actions: &["BatchWriteItem", "PartiQLInsert", "PartiQLUpdate"],
-    cost: |load| {
-        Cost::new(
-            spending(1.0, 0.45, 0.95, 0.13),
-            load.pool(f64::MAX) + races::count(load.operations),
-            load.final_read(1.0, 1.0),
-        )
-    },
-    contribution: Contribution { ok: 0.33, contended: 0.11 },
-    footprint: Footprint { disk_bytes: 340, memory_bytes: 700, has_checks_across_keys: false },
-    audit: Some(Audited {
-        position: 2,
-        statement: "when clients race to create or replace an item under a condition, exactly one succeeds",
-        source: Audited::CONDITIONS,
-        causes: &[Cause::Conditions],
+    dynamodb: Some(DynamoDb {
+        create: |shape| Box::new(Items::new(&UPSERT, &UPSERT_MIX, shape).with_races(shape)),
+        promised: promised::ITEMS,
+        tables: TableKind::Plain { carries_keys: false },
+        actions: &["BatchWriteItem", "PartiQLInsert", "PartiQLUpdate"],
+        cost: |load| {
+            Cost::new(
+                spending(1.0, 0.45, 0.95, 0.13),
+                load.pool(f64::MAX) + races::count(load.operations),
+                load.final_read(1.0, 1.0),
+            )
+        },
+        contribution: Contribution { ok: 0.33, contended: 0.11 },
+        footprint: Footprint { disk_bytes: 340, memory_bytes: 700, has_checks_across_keys: false },
+        audit: Some(Audited {
+            position: 2,
+            statement: "when clients race to create or replace an item under a condition, exactly one succeeds",
+            source: Audited::CONDITIONS,
+            causes: &[Cause::Conditions],
+        }),
     }),
     external: None,
 };

@@ -12,7 +12,7 @@ use crate::dynamodb::{Client, Failure};
 use crate::generator::invocation;
 use crate::operations::removal;
 use crate::pages::Options;
-use crate::set_up::error::{PrepareError, is_unsupported, rejects_shape};
+use crate::set_up::error::{SetUpError, is_unsupported, rejects_shape};
 use crate::set_up::features::{self, Feature, NO_IMAGE};
 use crate::set_up::retry::Retrier;
 use crate::workload::{Completion, Invocation, Journal};
@@ -53,7 +53,7 @@ impl Items {
         &mut self,
         client: &Client,
         journal: &dyn Journal,
-    ) -> Result<(), PrepareError> {
+    ) -> Result<(), SetUpError> {
         let mix = self.mix;
         let mut key = Key::from(PROBE);
         // Updates need an item to change.
@@ -83,7 +83,7 @@ impl Items {
             self.probe_image(client, journal, op.on(key.clone())).await?;
         }
         // Scans and global indexes would return it, and no operation of the load covers it.
-        let is_needed = self.description.needs.contains(&"DeleteItem");
+        let is_needed = self.descriptor.needs.contains(&"DeleteItem");
         let delete = write(PUT, Value::Null);
         let is_sent = is_needed || (mix.removes && mix.pattern == Pattern::Mixed);
         if is_sent && self.accepts(client, journal, &key, delete.clone(), is_needed).await? {
@@ -116,7 +116,7 @@ impl Items {
         client: &Client,
         journal: &dyn Journal,
         op: Invocation,
-    ) -> Result<(), PrepareError> {
+    ) -> Result<(), SetUpError> {
         let (parameter, image) = match op.f.as_str() {
             "cas" => (Feature::FailureImages, Feature::FailureImagesOf(api(&op))),
             _ => (Feature::OldImages, Feature::OldImagesOf(api(&op))),
@@ -129,13 +129,7 @@ impl Items {
         for _ in 0..TRIES {
             self.rejection(client, journal, &put).await?;
             let completion = self.serve(client, journal, &op).await?.map_err(|failure| {
-                PrepareError::rejected(
-                    client,
-                    self.description.name,
-                    api(&op),
-                    " after accepting it",
-                    &failure,
-                )
+                SetUpError::rejected(client, self.descriptor.name, api(&op), " after accepting it", &failure)
             })?;
             if completion.observed.is_some_and(|item| !item.is_null()) {
                 self.features.record(image, None);
@@ -151,9 +145,9 @@ impl Items {
         &mut self,
         client: &Client,
         journal: &dyn Journal,
-    ) -> Result<(), PrepareError> {
+    ) -> Result<(), SetUpError> {
         let update = write(UPDATE, NEVER_WRITTEN.into()).on("probe-remove");
-        let defect = removal::defect(client, journal, self.description.name, &self.table, update).await?;
+        let defect = removal::defect(client, journal, self.descriptor.name, &self.table, update).await?;
         if let Some(defect) = defect {
             self.offered.writes.retain(|(via, _)| *via != UPDATE);
             self.features.record(Feature::Call("UpdateItem"), Some(format!("it needs REMOVE: {defect}")));
@@ -161,9 +155,9 @@ impl Items {
         Ok(())
     }
 
-    async fn probe_page_options(&mut self, client: &Client) -> Result<(), PrepareError> {
+    async fn probe_page_options(&mut self, client: &Client) -> Result<(), SetUpError> {
         use Feature::{DescendingQuery, ParallelScan, Projection, ScanFilter};
-        let (name, node) = (self.description.name, client.home());
+        let (name, node) = (self.descriptor.name, client.home());
         let of_queries = [DescendingQuery, Projection].map(|feature| (QUERY, feature));
         let of_scans = [Projection, ParallelScan, ScanFilter].map(|feature| (SCAN, feature));
         for (via, feature) in of_queries.into_iter().chain(of_scans) {
@@ -192,7 +186,7 @@ impl Items {
         key: &Key,
         op: Invocation,
         is_needed: bool,
-    ) -> Result<bool, PrepareError> {
+    ) -> Result<bool, SetUpError> {
         let op = op.on(key.clone());
         let images = images_of(&op);
         let Some(failure) = self.rejection(client, journal, &op).await? else {
@@ -213,7 +207,7 @@ impl Items {
             }
         }
         if is_needed || !rejects_shape(&failure) {
-            return Err(PrepareError::rejected(client, self.description.name, api(&op), "", &failure));
+            return Err(SetUpError::rejected(client, self.descriptor.name, api(&op), "", &failure));
         }
         self.features = before;
         self.features.record(Feature::Call(api(&op)), Some(failure.to_string()));
@@ -226,7 +220,7 @@ impl Items {
         client: &Client,
         journal: &dyn Journal,
         op: &Invocation,
-    ) -> Result<Option<Failure>, PrepareError> {
+    ) -> Result<Option<Failure>, SetUpError> {
         let rejection = self.serve(client, journal, op).await?.err();
         Ok(rejection.filter(|failure| failure.error != UNPROCESSED))
     }
@@ -237,8 +231,8 @@ impl Items {
         client: &Client,
         journal: &dyn Journal,
         op: &Invocation,
-    ) -> Result<Result<Completion, Failure>, PrepareError> {
-        let (retrier, mut op) = (Retrier::new(client, self.description.name), op.clone());
+    ) -> Result<Result<Completion, Failure>, SetUpError> {
+        let (retrier, mut op) = (Retrier::new(client, self.descriptor.name), op.clone());
         loop {
             let written = if op.f == "cas" { &mut op.value[1] } else { &mut op.value };
             if written.is_number() {

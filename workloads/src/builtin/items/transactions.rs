@@ -11,44 +11,47 @@ use growler_checker::history::EventType;
 use serde_json::json;
 
 use super::{BATCH, CHECK, GET, Items, Mix, PUT, Pattern, QUERY, TXN, races};
-use crate::descriptor::Unrecorded;
 use crate::descriptor::prelude::*;
 use crate::generator::{TransactionGenerator, invocation, together};
 use crate::set_up::features::FeatureSupport;
+use crate::workload::Unrecorded;
 
 pub(crate) static RW_REGISTER: Descriptor = Descriptor {
-    description: Description {
-        name: "rw-register",
-        about: "Transactions of conditional puts and ConditionChecks, beside every kind of read",
-        stores: &["leader"],
-        model: "rw-register",
-        promises: promised::ISOLATION,
-        needs: table_and!["PutItem", "GetItem", "TransactWriteItems", "TransactGetItems"],
-        lags: false,
-    },
+    name: "rw-register",
+    about: "Transactions of conditional puts and ConditionChecks, beside every kind of read",
+    stores: &["leader"],
+    model: "rw-register",
+    promises: promised::ISOLATION,
+    needs: table_and!["PutItem", "GetItem", "TransactWriteItems", "TransactGetItems"],
+    lags: false,
     scenario: Scenario { functions: &["txn"], races: true, checks: model_checks },
-    promised: promised::TRANSACTIONS,
-    dynamodb: |shape, options| {
-        Box::new(Transactions(
-            Items::new(&RW_REGISTER.description, &RW_MIX, shape).with_races(shape, options),
-        ))
-    },
-    tables: TableKind::Plain { carries_keys: false },
-    actions: &["BatchGetItem", "ConditionCheckItem", "PartiQLInsert", "PartiQLUpdate", "Query", "UpdateItem"],
-    cost: |load| {
-        Cost::new(
-            spending(1.17, 2.0, 0.5, 1.8),
-            RW_MIX.items_in(load) + 2.0 * races::count(load.operations),
-            load.final_read(0.17, 2.0),
-        )
-    },
-    contribution: Contribution { ok: 1.1, contended: 0.01 },
-    footprint: Footprint { disk_bytes: 410, memory_bytes: 1_400, has_checks_across_keys: false },
-    audit: Some(Audited {
-        position: 14,
-        statement: "a transaction's conditions are true when it commits",
-        source: Audited::TRANSACTIONS,
-        causes: &[Cause::TransactionConditions],
+    dynamodb: Some(DynamoDb {
+        create: |shape| Box::new(Transactions(Items::new(&RW_REGISTER, &RW_MIX, shape).with_races(shape))),
+        promised: promised::TRANSACTIONS,
+        tables: TableKind::Plain { carries_keys: false },
+        actions: &[
+            "BatchGetItem",
+            "ConditionCheckItem",
+            "PartiQLInsert",
+            "PartiQLUpdate",
+            "Query",
+            "UpdateItem",
+        ],
+        cost: |load| {
+            Cost::new(
+                spending(1.17, 2.0, 0.5, 1.8),
+                RW_MIX.items_in(load) + 2.0 * races::count(load.operations),
+                load.final_read(0.17, 2.0),
+            )
+        },
+        contribution: Contribution { ok: 1.1, contended: 0.01 },
+        footprint: Footprint { disk_bytes: 410, memory_bytes: 1_400, has_checks_across_keys: false },
+        audit: Some(Audited {
+            position: 14,
+            statement: "a transaction's conditions are true when it commits",
+            source: Audited::TRANSACTIONS,
+            causes: &[Cause::TransactionConditions],
+        }),
     }),
     external: Some(External {
         position: 6,
@@ -69,29 +72,30 @@ pub(super) static RW_MIX: Mix = Mix {
 };
 
 pub(crate) static LONG_FORK: Descriptor = Descriptor {
-    description: Description {
-        name: "long-fork",
-        about: "Transactional reads of items that are written once: all must see the writes in the same order",
-        stores: &["leader"],
-        model: "rw-register",
-        promises: promised::ISOLATION,
-        needs: table_and!["PutItem", "TransactGetItems"],
-        lags: false,
-    },
-    // Each item of a fork is written once.
+    name: "long-fork",
+    about: "Transactional reads of items that are written once: all must see the writes in the same order",
+    stores: &["leader"],
+    model: "rw-register",
+    promises: promised::ISOLATION,
+    needs: table_and!["PutItem", "TransactGetItems"],
+    lags: false,
     scenario: Scenario { functions: &["txn"], races: false, checks: model_checks },
-    promised: promised::TRANSACTIONS,
-    dynamodb: |shape, _| Box::new(Transactions(Items::new(&LONG_FORK.description, &FORK_MIX, shape))),
-    tables: TableKind::Plain { carries_keys: false },
-    actions: &[],
-    cost: |load| Cost::new(spending(1.0, 0.63, 0.0, 9.0), load.operations / 2.0, load.final_read(0.04, 2.0)),
-    contribution: Contribution { ok: 0.8, contended: 0.0 },
-    footprint: Footprint { disk_bytes: 460, memory_bytes: 1_400, has_checks_across_keys: false },
-    audit: Some(Audited {
-        position: 13,
-        statement: "all transactional reads see writes in the same order",
-        source: Audited::TRANSACTIONS,
-        causes: &[Cause::Isolation],
+    dynamodb: Some(DynamoDb {
+        create: |shape| Box::new(Transactions(Items::new(&LONG_FORK, &FORK_MIX, shape))),
+        promised: promised::TRANSACTIONS,
+        tables: TableKind::Plain { carries_keys: false },
+        actions: &[],
+        cost: |load| {
+            Cost::new(spending(1.0, 0.63, 0.0, 9.0), load.operations / 2.0, load.final_read(0.04, 2.0))
+        },
+        contribution: Contribution { ok: 0.8, contended: 0.0 },
+        footprint: Footprint { disk_bytes: 460, memory_bytes: 1_400, has_checks_across_keys: false },
+        audit: Some(Audited {
+            position: 13,
+            statement: "all transactional reads see writes in the same order",
+            source: Audited::TRANSACTIONS,
+            causes: &[Cause::Isolation],
+        }),
     }),
     external: None,
 };
@@ -158,12 +162,12 @@ fn completed(op: &Invocation, mut first: Completion) -> Completion {
 }
 
 #[async_trait]
-impl Binding for Transactions {
+impl Workload for Transactions {
     fn table(&self) -> &Table {
         &self.0.table
     }
 
-    async fn probe(&mut self, client: &Client, _journal: &dyn Journal) -> Result<Vec<Note>, PrepareError> {
+    async fn probe(&mut self, client: &Client, _journal: &dyn Journal) -> Result<Vec<Note>, SetUpError> {
         // These probes are no operations of the history: they are about single items that no transaction touches.
         self.0.probe(client, &Unrecorded).await
     }
@@ -172,8 +176,8 @@ impl Binding for Transactions {
         self.0.feature_support()
     }
 
-    fn generator(&self, shape: &Shape, deadline: Deadline) -> Box<dyn Generator> {
-        self.0.generator(shape, deadline)
+    fn generator(&self, shape: &Shape) -> Box<dyn Generator> {
+        self.0.generator(shape)
     }
 
     async fn invoke(&self, client: &Client, node: usize, op: &Invocation) -> Completion {

@@ -35,25 +35,25 @@ const NOISY_KEYS: usize = 8;
 const FIRST_VALUE: i64 = 1_000_000_000;
 
 pub(crate) static NOISY_NEIGHBOUR: Descriptor = Descriptor {
-    description: Description {
-        name: NAME,
-        about: "Registers in a quiet table, beside a table that gets ten times its provisioned capacity",
-        stores: &["leader"],
-        model: "register",
-        promises: &["linearizable", "dynamodb-region"],
-        needs: table_and!["GetItem", "PutItem", "DeleteItem"],
-        lags: false,
-    },
+    name: NAME,
+    about: "Registers in a quiet table, beside a table that gets ten times its provisioned capacity",
+    stores: &["leader"],
+    model: "register",
+    promises: &["linearizable", "dynamodb-region"],
+    needs: table_and!["GetItem", "PutItem", "DeleteItem"],
+    lags: false,
     scenario: Scenario { functions: &["read", "write"], races: true, checks: model_checks },
-    promised: promised::ITEMS,
-    dynamodb: |shape, _| Box::new(Neighbours::new(shape)),
-    tables: TableKind::Neighbours,
-    actions: &[],
-    cost: register_cost,
-    contribution: Contribution { ok: 1.0, contended: 0.3 },
-    // As measured for `register`.
-    footprint: Footprint { disk_bytes: 320, memory_bytes: 700, has_checks_across_keys: false },
-    audit: None,
+    dynamodb: Some(DynamoDb {
+        create: |shape| Box::new(Neighbours::new(shape)),
+        promised: promised::ITEMS,
+        tables: TableKind::Neighbours,
+        actions: &[],
+        cost: register_cost,
+        contribution: Contribution { ok: 1.0, contended: 0.3 },
+        // As measured for `register`.
+        footprint: Footprint { disk_bytes: 320, memory_bytes: 700, has_checks_across_keys: false },
+        audit: None,
+    }),
     external: None,
 };
 
@@ -80,21 +80,21 @@ impl Neighbours {
 }
 
 #[async_trait]
-impl Binding for Neighbours {
+impl Workload for Neighbours {
     fn table(&self) -> &Table {
         &self.quiet.table
     }
 
-    async fn set_up(&mut self, client: &Client) -> Result<(), PrepareError> {
+    async fn set_up(&mut self, client: &Client) -> Result<(), SetUpError> {
         if !self.quiet.table.is_own() {
             let why = "it needs two tables of its own, not --table";
-            return Err(PrepareError::untestable(client, NAME, why));
+            return Err(SetUpError::untestable(client, NAME, why));
         }
         self.quiet.set_up(client).await?;
         self.noisy.set_up(client).await
     }
 
-    async fn probe(&mut self, client: &Client, journal: &dyn Journal) -> Result<Vec<Note>, PrepareError> {
+    async fn probe(&mut self, client: &Client, journal: &dyn Journal) -> Result<Vec<Note>, SetUpError> {
         let notes = self.quiet.probe(client, journal).await?;
         self.noisy.images = self.quiet.images;
         Ok(notes)
@@ -104,10 +104,10 @@ impl Binding for Neighbours {
         self.quiet.feature_support()
     }
 
-    fn generator(&self, shape: &Shape, deadline: Deadline) -> Box<dyn Generator> {
+    fn generator(&self, shape: &Shape) -> Box<dyn Generator> {
         let noisy = Shape { keys: NOISY_KEYS, popularity: Popularity::Uniform, ..shape.clone() };
         Box::new(NeighbourGenerator {
-            quiet: self.quiet.generator(shape, deadline),
+            quiet: self.quiet.generator(shape),
             rng: ChaCha8Rng::seed_from_u64(!shape.seed),
             keys: KeyPool::named(NOISY, &noisy),
             written: FIRST_VALUE,

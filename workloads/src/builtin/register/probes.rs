@@ -20,13 +20,14 @@ use growler_checker::verdict::features::{FeatureStatus, TRIES};
 use serde_json::{Value, json};
 
 use super::{Pattern, Registers, recorded};
-use crate::descriptor::{Binding, PrepareError};
 use crate::dynamodb::{Client, Failure, Item};
 use crate::generator::invocation;
 use crate::operations::old_images::WriteCall;
+use crate::set_up::error::SetUpError;
 use crate::set_up::error::rejects_shape;
 use crate::set_up::features::{Feature, FeatureSupport};
 use crate::set_up::retry::{RejectionCount, Retrier};
+use crate::workload::Workload;
 use crate::workload::{Invocation, Journal};
 
 impl WriteCall {
@@ -234,7 +235,7 @@ impl Registers {
         &mut self,
         client: &Client,
         journal: &dyn Journal,
-    ) -> Result<Vec<Note>, PrepareError> {
+    ) -> Result<Vec<Note>, SetUpError> {
         for by in WriteCall::ALL {
             let mut attempt = 0;
             for _ in 0..TRIES {
@@ -255,7 +256,7 @@ impl Registers {
         journal: &dyn Journal,
         by: WriteCall,
         attempt: &mut u32,
-    ) -> Result<(), PrepareError> {
+    ) -> Result<(), SetUpError> {
         // Patience counts from the first failure on: a slow server may take its time for a script.
         let mut retrier = None;
         let mut rejections = BTreeMap::<usize, RejectionCount>::new();
@@ -310,7 +311,7 @@ impl Registers {
     }
 
     /// The error for a rejected operation.
-    fn refused(&self, client: &Client, failed: &FailedProbe) -> PrepareError {
+    fn refused(&self, client: &Client, failed: &FailedProbe) -> SetUpError {
         let FailedProbe { op, was_there, failure, .. } = failed;
         let condition = match op.value.get(0) {
             None => String::new(),
@@ -319,7 +320,7 @@ impl Registers {
         };
         let existing = if *was_there { "an item" } else { "no item" };
         let context = format!("{condition}, where there is {existing}");
-        PrepareError::rejected(client, self.name, operation(op), &context, failure)
+        SetUpError::rejected(client, self.name, operation(op), &context, failure)
     }
 }
 

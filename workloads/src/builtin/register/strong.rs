@@ -10,50 +10,50 @@ use crate::tables::Replicated;
 use crate::workload::{Context, Next, Witness};
 
 pub(crate) static GLOBAL_TABLE_STRONG: Descriptor = Descriptor {
-    description: Description {
-        name: "global-table-strong",
-        about: "Registers with compare-and-set in a strongly consistent global table over three regions",
-        stores: &["leader"],
-        model: "cas-register",
-        promises: &["linearizable"],
-        needs: &[
-            "CreateTable",
-            "DescribeTable",
-            "UpdateTable",
-            "DeleteTable",
-            "GetItem",
-            "PutItem",
-            "DeleteItem",
-            "UpdateItem",
-        ],
-        lags: false,
-    },
-    scenario: Scenario { functions: &["read", "write", "cas"], races: true, checks: model_checks },
-    promised: &[
-        promised::leader(
-            "linearizable",
-            "a majority of the regions orders every write and strong read of an item",
-        ),
-        promised::endpoint(
-            "linearizable",
-            "with multi-region strong consistency, strong reads and conditions see the latest write anywhere",
-        ),
+    name: "global-table-strong",
+    about: "Registers with compare-and-set in a strongly consistent global table over three regions",
+    stores: &["leader"],
+    model: "cas-register",
+    promises: &["linearizable"],
+    needs: &[
+        "CreateTable",
+        "DescribeTable",
+        "UpdateTable",
+        "DeleteTable",
+        "GetItem",
+        "PutItem",
+        "DeleteItem",
+        "UpdateItem",
     ],
-    dynamodb: |shape, options| {
-        let registers = Registers::new(GLOBAL_TABLE_STRONG.name(), Pattern::Conditional, shape);
-        Box::new(StrongRegisters { registers, regions: Regions::new(&options.regions) })
-    },
-    tables: TableKind::StrongGlobal,
-    actions: Replicated::ACTIONS,
-    cost: conditional_cost,
-    contribution: Contribution { ok: 0.33, contended: 0.14 },
-    // As measured for `cas-register`.
-    footprint: Footprint { disk_bytes: 330, memory_bytes: 800, has_checks_across_keys: false },
-    audit: Some(Audited {
-        position: 19,
-        statement: "with multi-region strong consistency, an item is linearizable across regions",
-        source: Audited::GLOBAL_TABLES,
-        causes: &[Cause::StrongReplication],
+    lags: false,
+    scenario: Scenario { functions: &["read", "write", "cas"], races: true, checks: model_checks },
+    dynamodb: Some(DynamoDb {
+        create: |shape| {
+            let registers = Registers::new(GLOBAL_TABLE_STRONG.name, Pattern::Conditional, shape);
+            Box::new(StrongRegisters { registers, regions: Regions::new(&shape.regions) })
+        },
+        promised: &[
+            promised::leader(
+                "linearizable",
+                "a majority of the regions orders every write and strong read of an item",
+            ),
+            promised::endpoint(
+                "linearizable",
+                "with multi-region strong consistency, strong reads and conditions see the latest write anywhere",
+            ),
+        ],
+        tables: TableKind::StrongGlobal,
+        actions: Replicated::ACTIONS,
+        cost: conditional_cost,
+        contribution: Contribution { ok: 0.33, contended: 0.14 },
+        // As measured for `cas-register`.
+        footprint: Footprint { disk_bytes: 330, memory_bytes: 800, has_checks_across_keys: false },
+        audit: Some(Audited {
+            position: 19,
+            statement: "with multi-region strong consistency, an item is linearizable across regions",
+            source: Audited::GLOBAL_TABLES,
+            causes: &[Cause::StrongReplication],
+        }),
     }),
     external: None,
 };
@@ -64,20 +64,20 @@ pub(crate) struct StrongRegisters {
 }
 
 #[async_trait]
-impl Binding for StrongRegisters {
+impl Workload for StrongRegisters {
     fn table(&self) -> &Table {
         &self.registers.table
     }
 
-    async fn set_up(&mut self, client: &Client) -> Result<(), PrepareError> {
+    async fn set_up(&mut self, client: &Client) -> Result<(), SetUpError> {
         if client.regions().len() != 3 {
             let why = "it needs three regions: give --endpoint REGION=URL for each";
-            return Err(PrepareError::untestable(client, GLOBAL_TABLE_STRONG.name(), why));
+            return Err(SetUpError::untestable(client, GLOBAL_TABLE_STRONG.name, why));
         }
         self.registers.table.create_global(client, Replicated::Strongly).await
     }
 
-    async fn probe(&mut self, client: &Client, journal: &dyn Journal) -> Result<Vec<Note>, PrepareError> {
+    async fn probe(&mut self, client: &Client, journal: &dyn Journal) -> Result<Vec<Note>, SetUpError> {
         self.registers.probe(client, journal).await
     }
 
@@ -85,8 +85,8 @@ impl Binding for StrongRegisters {
         self.registers.feature_support()
     }
 
-    fn generator(&self, shape: &Shape, deadline: Deadline) -> Box<dyn Generator> {
-        Box::new(Spread { inner: self.registers.generator(shape, deadline), regions: self.regions.clone() })
+    fn generator(&self, shape: &Shape) -> Box<dyn Generator> {
+        Box::new(Spread { inner: self.registers.generator(shape), regions: self.regions.clone() })
     }
 
     async fn invoke(&self, client: &Client, node: usize, op: &Invocation) -> Completion {

@@ -12,7 +12,6 @@ use growler_checker::history::TRANSACTION;
 use rand::seq::index::sample;
 
 use crate::generator::prelude::*;
-use crate::workload::Options;
 
 /// The fewest keys in use. With fewer, the traces of a torn transaction are overwritten too soon.
 const SLOTS_MIN: usize = 64;
@@ -42,7 +41,7 @@ enum Task {
 
 pub(super) struct RestoreGenerator {
     rng: ChaCha8Rng,
-    options: Options,
+    shape: Shape,
     has_transactions: bool,
     /// The number of each key in use, and its writes so far.
     slots: Vec<(usize, u64)>,
@@ -64,11 +63,11 @@ pub(super) struct RestoreGenerator {
 }
 
 impl RestoreGenerator {
-    pub(super) fn new(shape: &Shape, options: &Options, has_transactions: bool) -> Self {
+    pub(super) fn new(shape: &Shape, has_transactions: bool) -> Self {
         let keys = shape.keys.clamp(SLOTS_MIN, KEYS_MAX);
         Self {
             rng: ChaCha8Rng::seed_from_u64(shape.seed),
-            options: options.clone(),
+            shape: shape.clone(),
             has_transactions,
             slots: (0..keys).map(|key| (key, 0)).collect(),
             keys,
@@ -112,7 +111,7 @@ impl RestoreGenerator {
 
     /// The task of the load that is due now, if any. Backups and their restores alternate with restores to a time.
     fn due(&mut self, now: Duration) -> Option<Task> {
-        let gap = self.options.restore_tolerance.saturating_add(MARGIN);
+        let gap = self.shape.restore_tolerance.saturating_add(MARGIN);
         let earliest = self.written?.0.saturating_add(gap);
         if now < earliest {
             return None;
@@ -141,7 +140,7 @@ impl RestoreGenerator {
             Task::RestoreFresh => Source::Backup(self.fresh.unwrap_or_default().0),
             Task::RestoreTime(time) => Source::Time(u64::try_from(time.as_nanos()).unwrap_or(u64::MAX)),
         };
-        let Options { restore_tolerance, restore_transactions, .. } = self.options;
+        let Shape { restore_tolerance, restore_transactions, .. } = self.shape;
         invocation(RESTORE, Request::new(source, restore_tolerance, restore_transactions).to_value())
     }
 
@@ -153,7 +152,7 @@ impl RestoreGenerator {
             _ => {}
         }
         self.is_backups_turn = matches!(task, Task::RestoreTime(_));
-        let pause = if self.ending.is_some() { Duration::ZERO } else { self.options.duration / TASKS_MAX };
+        let pause = if self.ending.is_some() { Duration::ZERO } else { self.shape.duration / TASKS_MAX };
         self.next_task = now + pause.max(PAUSE_MIN);
         let Some((tasks, failures)) = self.ending.as_mut().filter(|(tasks, _)| tasks.front() == Some(&task))
         else {

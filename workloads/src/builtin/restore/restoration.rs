@@ -92,7 +92,7 @@ impl<'a> Restoration<'a> {
 
     /// Waits a moment and moves on to the next node, unless the time is up.
     async fn pause(&mut self, why: impl std::fmt::Display) -> Result<(), Failure> {
-        let (waited, limit) = (self.began.elapsed(), self.workload.options.table_wait);
+        let (waited, limit) = (self.began.elapsed(), self.workload.shape.table_wait);
         if waited >= limit {
             let why = format!("not done within {limit:?} (--table-wait): {why}");
             return Err(Failure::new("restore-timeout", why));
@@ -157,7 +157,7 @@ impl<'a> Restoration<'a> {
 
     /// Requests this time on the run's clock, whatever window the server advertises: what it accepts is checked.
     async fn request_time(&mut self, time: Duration) -> Result<(), Failure> {
-        let ago = (Moment::of(self.workload.options.clock_start) + time).age();
+        let ago = (Moment::of(self.workload.shape.clock_start) + time).age();
         let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
         let restore_date_time = now.saturating_sub(ago).as_millis() as f64 / 1000.0;
         let source_table_name = self.workload.table.name();
@@ -221,7 +221,7 @@ impl<'a> Restoration<'a> {
                 Ok(rows) => {
                     scans += 1;
                     let is_late =
-                        began.elapsed() >= self.workload.convergence && scans >= self.client.nodes();
+                        began.elapsed() >= self.workload.shape.convergence && scans >= self.client.nodes();
                     if rows == items || is_late {
                         return Ok(rows);
                     }

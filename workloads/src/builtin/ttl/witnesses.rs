@@ -47,14 +47,14 @@ impl Expiring {
         &mut self,
         client: &Client,
         journal: &dyn Journal,
-    ) -> Result<Option<Note>, PrepareError> {
+    ) -> Result<Option<Note>, SetUpError> {
         self.write_witnesses(client, journal).await?;
         let delay = self.await_expiry(client).await?;
         let mut is_missing = false;
         for key in &self.witnesses {
             let read = read(key);
             let (retrier, attempt) =
-                (Retrier::new(client, TTL.name()), |_| self.record(client, journal, &read));
+                (Retrier::new(client, TTL.name), |_| self.record(client, journal, &read));
             is_missing |= retrier.repeat("GetItem", client.home(), attempt).await?.is_null();
         }
         let why = match delay {
@@ -70,15 +70,15 @@ impl Expiring {
                      test waits",
                     self.wait
                 );
-                return Err(PrepareError::untestable(client, TTL.name(), &why));
+                return Err(SetUpError::untestable(client, TTL.name, &why));
             }
         };
         Ok(Some(Note::new(NoteKind::NotTested, format!("renewals that race with a deletion ({why})"))))
     }
 
     /// After a failure the script restarts on another key, since the item's state is unknown.
-    async fn write_witnesses(&mut self, client: &Client, journal: &dyn Journal) -> Result<(), PrepareError> {
-        let (retrier, mut attempt) = (Retrier::new(client, TTL.name()), 0);
+    async fn write_witnesses(&mut self, client: &Client, journal: &dyn Journal) -> Result<(), SetUpError> {
+        let (retrier, mut attempt) = (Retrier::new(client, TTL.name), 0);
         'scripts: while let Some(script) = SCRIPTS.get(self.witnesses.len()) {
             attempt += 1;
             let key = Key::from(format!("witness-{attempt}"));
@@ -95,13 +95,13 @@ impl Expiring {
     }
 
     /// How long an item stays after its expiry time. None if it outlasts the wait.
-    async fn await_expiry(&self, client: &Client) -> Result<Option<Duration>, PrepareError> {
-        Retrier::new(client, TTL.name()).ask(&self.put("probe", 1, SOON)).await?;
+    async fn await_expiry(&self, client: &Client) -> Result<Option<Duration>, SetUpError> {
+        Retrier::new(client, TTL.name).ask(&self.put("probe", 1, SOON)).await?;
         let written = Moment::now();
         loop {
             let delay = written.elapsed().saturating_sub(Duration::from_secs(SECONDS));
             // One for each read, so that the pauses do not use up its patience.
-            let retrier = Retrier::new(client, TTL.name());
+            let retrier = Retrier::new(client, TTL.name);
             if retrier.ask(&self.table.get(self.table.only("probe"), true)).await?.item.is_none() {
                 return Ok(Some(delay));
             }

@@ -32,7 +32,6 @@ const BEFORE_KEYS: [&str; 3] = ["role_arn", "sso_session", "sso_start_url"];
 
 /// The AWS settings for a set of endpoints. Resolving them starts no process and sends nothing.
 #[derive(Debug, Clone)]
-#[non_exhaustive]
 pub struct Settings {
     /// The PEM file for [`ClientConfig::cacert`](crate::dynamodb::ClientConfig::cacert).
     pub cacert: Option<PathBuf>,
@@ -50,7 +49,6 @@ enum Origin {
 
 /// Why the settings cannot be used. The message says what to change.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum SettingsError {
     /// Static keys are incomplete or unreadable.
     #[error(transparent)]

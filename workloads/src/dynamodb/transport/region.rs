@@ -5,7 +5,6 @@ use crate::dynamodb::error::ClientError;
 
 /// A region and its nodes.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Region {
     /// Its name, such as `us-east-1`.
     pub name: String,

@@ -15,7 +15,7 @@ use growler_workloads::dynamodb::{
     Caps, Client, ClientConfig, ClientFactory, Credentials, Endpoint, Identity,
 };
 use growler_workloads::tables::Tables;
-use growler_workloads::workload::{Completion, Invocation, Journal, Mode, Popularity, Shape};
+use growler_workloads::workload::{Completion, Deadline, Invocation, Journal, Mode, Popularity, Shape};
 use serde_json::Value;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
@@ -275,5 +275,7 @@ pub fn shape(mode: Mode, keys: usize) -> Shape {
         convergence: Duration::from_secs(10),
         distrusts_images: false,
         clocks_jump: false,
+        catch_up: Deadline::bound(Duration::from_secs(10)),
+        ..Shape::default()
     }
 }

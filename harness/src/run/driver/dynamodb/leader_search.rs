@@ -9,8 +9,8 @@ use growler_clock::Moment;
 use growler_workloads::dynamodb::{Client, ClientFactory};
 use growler_workloads::probe::Canary;
 use growler_workloads::probe::single_node::create_canary_at;
-use growler_workloads::set_up::error::PrepareError;
-use growler_workloads::workload::{BACK_OFF, SetUpError};
+use growler_workloads::set_up::error::SetUpError;
+use growler_workloads::workload::BACK_OFF;
 
 use crate::run::driver::PROBE_KEY;
 use crate::target::Leader;
@@ -32,7 +32,7 @@ impl LeaderSearch {
     pub(super) async fn create_table(
         &self,
         canary: &Canary,
-    ) -> Result<Option<BTreeMap<usize, String>>, PrepareError> {
+    ) -> Result<Option<BTreeMap<usize, String>>, SetUpError> {
         let mut errors = BTreeMap::new();
         for node in 0..self.creator.nodes() {
             let Some(rejection) = create_canary_at(canary, &self.creator, node).await? else {
@@ -47,7 +47,7 @@ impl LeaderSearch {
         canary.write(&self.writer, node, PROBE_KEY).await.map(drop).map_err(|failure| failure.to_string())
     }
 
-    pub(super) async fn run(&self, leader: &Leader, canary: &Canary) -> Result<(), PrepareError> {
+    pub(super) async fn run(&self, leader: &Leader, canary: &Canary) -> Result<(), SetUpError> {
         let nodes = Vec::from_iter(0..leader.nodes.len());
         let began = Moment::now();
         while let Some(errors) = self.create_table(canary).await? {
@@ -62,7 +62,6 @@ impl LeaderSearch {
     }
 }
 
-fn not_found(leader: &Leader, operation: &'static str, reason: String) -> PrepareError {
+fn not_found(leader: &Leader, operation: &'static str, reason: String) -> SetUpError {
     SetUpError::NotReady { endpoint: "the cluster".to_owned(), operation, patience: leader.patience, reason }
-        .into()
 }

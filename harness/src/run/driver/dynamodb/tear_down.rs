@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use growler_checker::finding::{Note, NoteKind};
-use growler_workloads::workload::Workload;
 
 use super::DynamoDb;
 use crate::clean;

@@ -17,9 +17,9 @@ use growler_clock::Moment;
 use growler_workloads::SharedTable;
 use growler_workloads::dynamodb::{Caps, Client};
 use growler_workloads::probe::Canary;
-use growler_workloads::set_up::error::PrepareError;
+use growler_workloads::set_up::error::SetUpError;
 use growler_workloads::tables::{Tables, Tracker};
-use growler_workloads::workload::{SetUpError, Workload};
+use growler_workloads::workload::Workload;
 use parking_lot::Mutex;
 use tokio::task::JoinSet;
 
@@ -123,7 +123,7 @@ impl Tenancy {
         &self,
         client: &Client,
         patience: Duration,
-    ) -> Result<(Vec<(String, String)>, Option<String>), PrepareError> {
+    ) -> Result<(Vec<(String, String)>, Option<String>), SetUpError> {
         if let Some(leader) = self.leader.as_ref().filter(|leader| !leader.is_known()) {
             self.search.run(leader, &self.canary).await?;
         }
@@ -234,7 +234,7 @@ impl Tenancy {
         join_all(probes).await;
     }
 
-    async fn create(&self, client: &Client) -> Result<(), PrepareError> {
+    async fn create(&self, client: &Client) -> Result<(), SetUpError> {
         self.table.create(client).await?;
         self.canary.create_table(client).await?;
         self.prober.canary.create_table(client).await?;

@@ -16,10 +16,8 @@ use growler_results::verdict::errors::RequestError;
 use growler_results::verdict::node_events::Round;
 use growler_workloads::dynamodb::outcome::CAP_REACHED;
 use growler_workloads::dynamodb::{Answer, CapReached, Outcome, exchange};
-use growler_workloads::set_up::error::PrepareError;
-use growler_workloads::workload::{
-    Completion, Executor, Generator, Invocation, Journal, Sender, Service, SetUpError,
-};
+use growler_workloads::set_up::error::SetUpError;
+use growler_workloads::workload::{Completion, Executor, Generator, Invocation, Journal, Sender, Service};
 use serde_json::Value;
 
 use super::tear_down::TEAR_DOWN;
@@ -54,7 +52,7 @@ impl Windowed {
         Ok(Self { inner, tenancy, number })
     }
 
-    async fn prepare(&mut self) -> Result<Prepared, PrepareError> {
+    async fn prepare(&mut self) -> Result<Prepared, SetUpError> {
         let DynamoDb { spec, workload, client, tracker, journal, exchanges, .. } = &mut self.inner;
         let workload = Arc::get_mut(workload).expect("no executor is opened before the set-up");
         for write in self.tenancy.carried.lock().begin(self.number) {
@@ -65,8 +63,8 @@ impl Windowed {
         let client = &*client;
         let set_up = exchange::capturing(async {
             let (keys, note) = self.tenancy.reach(client, spec.load.time).await?;
-            workload.prepare(client).await?;
-            let mut notes = workload.probe_features(client, &*journal).await?;
+            workload.set_up(client).await?;
+            let mut notes = workload.probe(client, &*journal).await?;
             notes.extend(note.map(Note::remark));
             exchanges.record_set_up(exchange::take());
             Ok(prepared(workload, journal, keys, notes))
@@ -101,7 +99,7 @@ impl Driver for Windowed {
                 self.tenancy.health.expect_failures(!self.inner.spec.faults.kinds.is_empty());
                 return Ok(prepared);
             }
-            Err(error) => error.released(),
+            Err(error) => error,
         };
         self.tenancy.has_tables.store(false, Ordering::Relaxed);
         if self.number == 1 && matches!(error, SetUpError::Unsupported { .. }) {

@@ -9,7 +9,6 @@
 use growler_checker::history::payload::CustomCall;
 use growler_checker::history::{Event, EventType, Key};
 use growler_checker::verdict::Check;
-use growler_workloads::external::optional::generator_for_client;
 use growler_workloads::external::protocol::{Call, Reply};
 use growler_workloads::external::{ExternalWorkload, error_name, unsuccessful};
 use growler_workloads::generator::{FinalReads, KeyPool, invocation};
@@ -33,7 +32,7 @@ pub(super) trait Binding: Criteria {
 
 impl Binding for ExternalWorkload {
     fn generator(&self, functions: &[String]) -> Box<dyn Generator> {
-        generator_for_client(self, functions)
+        self.generator(functions)
     }
 
     fn services(&self) -> &'static [Service] {

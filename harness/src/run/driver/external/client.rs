@@ -14,8 +14,8 @@ use std::time::Duration;
 
 use growler_checker::dynamodb::error_class::ClientFailure;
 use growler_results::text::redaction::known::masked_output;
+use growler_workloads::descriptor::Descriptor;
 use growler_workloads::external::protocol::{self, Call, NotReady, Reply};
-use growler_workloads::workload::Description;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
@@ -72,7 +72,7 @@ pub(super) struct ClientError {
 /// What all clients of a run share.
 pub(super) struct Launcher {
     pub(super) source: UserClient,
-    pub(super) workload: &'static Description,
+    pub(super) workload: &'static Descriptor,
     /// The run's unique name.
     pub(super) name: String,
     /// Each node's name, and the URL that clients get.
@@ -198,7 +198,7 @@ impl Client {
                 )
             }
         })?;
-        let Description { name, needs, .. } = self.launcher.workload;
+        let Descriptor { name, needs, .. } = self.launcher.workload;
         let missing: Vec<_> = needs.iter().copied().filter(|f| !self.offers(f)).collect();
         match missing.join(", ") {
             none if none.is_empty() => Ok(()),

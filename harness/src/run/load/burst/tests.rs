@@ -7,7 +7,7 @@ use async_trait::async_trait;
 use growler_checker::history::{CONDITION_FAILED, EventType, Key, Process};
 use growler_results::history::Recorder;
 use growler_workloads::tables::Tables;
-use growler_workloads::workload::{self, Completion, Invocation, Popularity, Shape};
+use growler_workloads::workload::{self, Completion, Deadline, Invocation, Popularity, Shape};
 use serde_json::Value;
 
 use super::*;
@@ -88,6 +88,8 @@ fn shape() -> Shape {
         convergence: Duration::ZERO,
         distrusts_images: false,
         clocks_jump: false,
+        catch_up: Deadline::bound(Duration::ZERO),
+        ..Shape::default()
     }
 }
 
@@ -96,7 +98,7 @@ async fn pause_once(store: &Arc<Store>, before: &[Event]) -> Vec<Value> {
     let (directory, clock) = (tempfile::tempdir().unwrap(), RunClock::start());
     let path = directory.path().join("history.jsonl");
     let recorder = Recorder::create(&path, move || clock.now_ns()).unwrap();
-    let generator = growler_workloads::create("cas-register", &shape()).unwrap().generator();
+    let generator = growler_workloads::create("cas-register", &shape()).unwrap().generator(&shape());
     let (nodes, (mode, watched)) = (["n1", "n2", "n3"].map(String::from), watch::channel(Mode::Go));
     let load = Load::new(generator, recorder.clone(), clock, nodes.to_vec(), WORKERS as usize, None, watched);
     let (load, mut workers) = (Arc::new(load), JoinSet::new());

@@ -15,8 +15,8 @@ fn tasks(
     duration: Duration,
     fails_during_load: bool,
 ) -> Vec<(Duration, bool, Invocation)> {
-    let options = Options { restore_tolerance: tolerance, duration, ..Options::default() };
-    let mut generator = RestoreGenerator::new(&shape(), &options, true);
+    let shape = Shape { restore_tolerance: tolerance, duration, ..shape() };
+    let mut generator = RestoreGenerator::new(&shape, true);
     let (mut tasks, mut open) = (Vec::new(), None::<(u32, u64, Invocation)>);
     for step in 0..100_000 {
         let time = STEP * step;

@@ -1,4 +1,4 @@
-//! Shapes as release 7994766 stored them, so that its findings replay. They keep random names and the order of clauses.
+//! Literal shapes, which keep random names and the order of clauses. A stored finding without fixed names replays by them.
 
 use std::collections::{BTreeSet, HashMap};
 
