@@ -24,7 +24,3 @@ pub use features::Features;
 pub use memory::MemoryBackend;
 pub use server::{Service, Status, serve};
 pub use transport::client_limits::Bounds;
-
-#[allow(deprecated)]
-pub use crate::compat::deprecated::serve_connection;
-pub use crate::compat::error;

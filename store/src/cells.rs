@@ -26,6 +26,7 @@ use futures_util::future::join_all;
 use http::request::Parts;
 use http::{Response, StatusCode};
 use serde_json::Value;
+use sha2::{Digest, Sha256};
 
 pub(crate) use self::layout::keep_layout;
 
@@ -37,8 +38,17 @@ use crate::api::server::Dispatcher;
 use crate::api::{Bounds, Service};
 use crate::bugs::Bugs;
 use crate::compile_time::collect_tree::CollectTree;
-use crate::deployment::{CellOptions, cell_of_table};
 use crate::world::World;
+
+/// Which of `cells` holds the table of this name; none if there are no cells. Their order and repetitions do not matter.
+///
+/// This is rendezvous hashing. Stored tables depend on it, so it must never change.
+#[must_use]
+pub fn cell_of_table<'a>(table: &str, cells: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
+    cells.into_iter().max_by_key(|cell| -> [u8; 32] {
+        Sha256::new().chain_update(cell).chain_update([0]).chain_update(table).finalize().into()
+    })
+}
 
 /// One node's view of all cells.
 pub(crate) struct Cells {
@@ -50,14 +60,14 @@ impl Cells {
     /// None without cells. Connections to other cells are open files too, so they are taken from `bounds`.
     pub(crate) fn new(
         node: &str,
-        options: &CellOptions,
+        cells: &BTreeMap<String, String>,
         bounds: &mut Bounds,
         bugs: Bugs,
         world: &World,
     ) -> Option<Self> {
-        let own = options.nodes.get(node)?.clone();
+        let own = cells.get(node)?.clone();
         let mut nodes = BTreeMap::<&str, Vec<String>>::new();
-        for (node, cell) in options.nodes.iter().filter(|(_, cell)| **cell != own) {
+        for (node, cell) in cells.iter().filter(|(_, cell)| **cell != own) {
             nodes.entry(cell).or_default().push(node.clone());
         }
         let bulkhead = Bulkhead::within(bounds, nodes.len());

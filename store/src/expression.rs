@@ -29,6 +29,3 @@ pub use placeholders::{PlaceholderError, Placeholders};
 pub use projection::parse_projection;
 pub use update::UpdateError;
 pub use update_grammar::parse_update;
-
-#[allow(deprecated)]
-pub use crate::compat::deprecated::parse_key_condition;

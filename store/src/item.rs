@@ -19,6 +19,7 @@ pub mod nesting;
 pub mod number;
 pub(crate) mod replicas;
 pub mod schema;
+pub(crate) mod schema_encoding;
 pub mod size;
 pub(crate) mod throughput;
 pub mod value;
@@ -30,8 +31,3 @@ pub use key::{KeyAttribute, KeyType, KeyValue, PrimaryKey, SortCondition};
 pub use number::{Number, NumberError};
 pub use schema::{Billing, SchemaMismatch, TableSchema};
 pub use value::{AttributeValue, Item};
-
-#[allow(deprecated)]
-pub use crate::compat::deprecated::mutation::{
-    self, Action, Applied, Change, Mutation, MutationRefused, MutationReply, apply,
-};

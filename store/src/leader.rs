@@ -36,7 +36,7 @@ pub(crate) mod global;
 mod item_store;
 pub mod member;
 pub mod options;
-pub(crate) mod protocol;
+pub mod protocol;
 pub(crate) mod raft;
 pub mod route;
 pub mod runtime;

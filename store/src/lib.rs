@@ -12,6 +12,8 @@
 //!     client_listen: "127.0.0.1:0".parse()?,
 //!     peer_listen: "127.0.0.1:0".parse()?,
 //!     peers: Default::default(),
+//!     addresses: Default::default(),
+//!     place: Default::default(),
 //!     secret: Secret::random(),
 //!     settings: Default::default(),
 //!     clock_page: None,
@@ -44,12 +46,11 @@
 pub mod admin;
 pub mod api;
 pub mod bugs;
-mod cells;
-mod compat;
+pub mod cells;
 mod compile_time;
-pub mod deployment;
 pub mod engine;
 pub mod expression;
+mod hash;
 pub mod item;
 pub mod leader;
 pub mod member;

@@ -4,6 +4,7 @@
 //! and can be stopped. It does all I/O through its world, so several can run in one process on a simulated network.
 //! [`Foundation`] holds what every mode needs: its engine, its identity, its peer links and its listener.
 
+use std::collections::BTreeMap;
 use std::io;
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,10 +19,9 @@ use tokio_util::sync::CancellationToken;
 use crate::admin::{self, AdminRequest, ClusterView};
 use crate::api::{Backend, Features};
 use crate::bugs::{Bug, Bugs};
-use crate::deployment::Deployment;
 use crate::engine::{Engine, EngineError, EngineOptions, GroupId, GroupRows};
 use crate::peer::{Connector, Identity, Secret, Service, serve};
-use crate::world::World;
+use crate::world::{Disk, World};
 
 /// The engine group that holds the node's own metadata.
 pub(crate) const OWN_GROUP: GroupId = GroupId::MAX;
@@ -42,21 +42,8 @@ pub trait Member: Sized + Send + Sync + 'static {
     /// Starts from the data of `world`, or founds this node's share of a new cluster.
     ///
     /// # Errors
-    /// The data cannot be used, or belongs to another layout, or the peer address is taken.
+    /// The data cannot be used, or belongs to another layout, or the peer address is taken, or the cluster cannot be joined.
     async fn start(plan: Plan<Self::Options>, world: World) -> Result<Self, MemberError>;
-
-    /// Like [`start`](Self::start), in a deployment. A mode whose shape is fixed ignores it.
-    ///
-    /// # Errors
-    /// Those of [`start`](Self::start), or the cluster cannot be joined.
-    async fn start_in(
-        plan: Plan<Self::Options>,
-        deployment: Deployment,
-        world: World,
-    ) -> Result<Self, MemberError> {
-        drop(deployment);
-        Self::start(plan, world).await
-    }
 
     /// The backend that serves the API.
     fn backend(&self) -> Arc<dyn Backend>;
@@ -91,6 +78,26 @@ pub struct Plan<O> {
     pub options: O,
     /// The planted bugs, if any.
     pub bugs: Bugs,
+    /// Its place in the cluster.
+    pub place: Place,
+}
+
+/// A node's place in its cluster. The default is a founder in a cluster without zones, cells, regions or an archive.
+#[derive(Clone, Debug, Default)]
+pub struct Place {
+    /// With an empty directory, the node joins the cluster of the plan's other members instead of founding one.
+    pub join: bool,
+    /// The address at which nodes that have no other address for this one reach it.
+    pub address: Option<String>,
+    /// The zones of this node and, on a founder, of all founders, by name.
+    pub zones: BTreeMap<String, String>,
+    /// The cell of every node of every cell, by name. A node of another cell is reached at its client port.
+    pub cells: BTreeMap<String, String>,
+    /// The region of every node of every region, by name. A node of another region is reached at its peer port. All regions
+    /// share one secret. Leader mode only.
+    pub regions: BTreeMap<String, String>,
+    /// Where backups and the log for point-in-time recovery go. All nodes of a cluster must share it. Leader mode only.
+    pub archive: Option<Arc<dyn Disk>>,
 }
 
 /// No node of the cluster admitted a joining node in time. It is the source of a [`MemberError::Io`].
@@ -175,7 +182,6 @@ impl Foundation {
     /// Opens or creates the node's data. Existing data must have this many `partitions`, and the mode's `mark`.
     pub(crate) async fn lay<O>(
         plan: &Plan<O>,
-        deployment: &Deployment,
         partitions: u32,
         mark: Option<&str>,
         world: &World,
@@ -198,7 +204,7 @@ impl Foundation {
             }
             Some(_) => {}
             None => {
-                if let Some(view) = cluster_to_join(plan, &seeds, deployment.join, world).await? {
+                if let Some(view) = cluster_to_join(plan, &seeds, world).await? {
                     members = view.cluster.split(',').map(str::to_owned).collect();
                     // With the time, since a seed may repeat itself.
                     nonce = Some(world.rng.stream("joining").next_u64() ^ world.clock.wall().cast_unsigned());
@@ -254,9 +260,9 @@ impl Drop for Foundation {
 async fn cluster_to_join<O>(
     plan: &Plan<O>,
     seeds: &[String],
-    is_joining: bool,
     world: &World,
 ) -> io::Result<Option<ClusterView>> {
+    let is_joining = plan.place.join;
     let (name, secret, deadline) = (plan.name.as_str(), &plan.secret, world.clock.now() + JOIN_WITHIN);
     loop {
         let views =

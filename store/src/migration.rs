@@ -1,35 +1,30 @@
-//! Upgrades a node's data directory from the format of an earlier release.
+//! Upgrades a node's data directory from an earlier format.
 //!
 //! To change what is stored: raise the format in `engine/folder.rs`, copy the types that change into the module of the
 //! last step so that it still writes its own target format, and append a step to [`STEPS`].
 //!
-//! The release 6af20ac wrote format 1, b6563cb format 3, 32d22bc format 4, and later ones format 5. Newer or damaged data,
-//! and the unreleased format 2, are rejected with the reason. A backup archive needs no migration: 32d22bc wrote its format
-//! 1, and later releases add files of format 2.
+//! Formats 1, 3 and 4 are upgraded to format 5. Newer or damaged data, and format 2, are rejected with the reason. A backup
+//! archive needs no migration: files of its format 2 are added beside those of its format 1.
 //!
 //! # Format 4
 //!
-//! Every byte of format 3 keeps its meaning, so the step only raises the version. That keeps out older releases, which would
+//! Every byte of format 3 keeps its meaning, so the step only raises the version. That keeps out a node of format 3, which would
 //! ignore the partition map and serve replicas that have moved. New state (the map, a node's replicas, splits, the ring) is
 //! under new metadata names, and data without them has the shape of its founders. New log commands are `Control` values
-//! (`compat/raft.rs`). A log may be cleared by a head record in the middle of a segment. The directory may hold `CELLS` and
+//! (`leader/protocol/log_encoding.rs`). A log may be cleared by a head record in the middle of a segment. The directory may hold `CELLS` and
 //! `*.spool` files.
 //!
 //! Global tables and backups add the following, for those tables only.
 //!
-//! - Their settings are tags with reserved keys (`compat/table.rs`), and their cursors are feeds with reserved numbers.
+//! - Their settings are tags with reserved keys (`item/schema_encoding.rs`), and their cursors are feeds with reserved numbers.
 //! - A change record is followed by a `Trailer`. Decoding must ignore whatever follows a value.
 //! - The engine tables `0xfffc << 48 | table` hold the items' versions and tombstones, `0xfffb << 48 | table` the conflict log.
 //!
 //! # Format 5
 //!
-//! Again only the version changes. Older releases would skip the new `Control` values, serve a table that is closed for its
+//! Again only the version changes. A node of format 4 would skip the new `Control` values, serve a table that is closed for its
 //! deletion (`Archiving::is_closing`), and fail on the votes on table names in a quorum node's log. Such a node also has
 //! the metadata `acceptor/NAME` and `dropped/NUMBER`, and a new founder has `abstains` until it has copied its peers' votes.
-//!
-//! # Downgrades
-//!
-//! 32d22bc cannot read the files that later releases add to a backup archive.
 
 mod format1;
 
@@ -37,7 +32,7 @@ use crate::engine::{self, EngineError, Upgrade};
 use crate::member::MemberError;
 use crate::world::{Disk, World};
 
-/// Oldest first. Format 2 was never released.
+/// Oldest first. No user has data of format 2.
 const STEPS: &[Upgrade] = &[
     Upgrade { from: 1, to: 3, converter: Some(format1::converter) },
     Upgrade { from: 3, to: 4, converter: None },

@@ -23,24 +23,19 @@ use serde_json::json;
 use tokio_util::sync::CancellationToken;
 
 pub use host::besides_clients;
-pub(crate) use settings::parse_leader;
 pub use settings::{
-    Limits, SettingError, SettingInfo, Style, UnknownStyle, complete_settings, deployment, limits, settings,
+    Limits, SettingError, SettingInfo, Style, UnknownStyle, complete_settings, limits, parse_leader, settings,
 };
 
 use crate::api;
 use crate::api::server::Dispatcher;
 use crate::bugs::{Bugs, UnknownBug};
 use crate::cells::{self, Cells};
-use crate::deployment::Deployment;
 use crate::leader::member::LeaderMember;
-use crate::member::{self, MemberError, Plan};
+use crate::member::{self, MemberError, Place, Plan};
 use crate::peer::Secret;
 use crate::quorum::member::QuorumMember;
 use crate::world::{Clock, ClockPageError, Listener, World};
-
-#[allow(deprecated)]
-pub use crate::compat::deprecated::{Member, MemberPlan, Settings, check_settings};
 
 /// How a node process is set up.
 #[derive(Clone, Debug)]
@@ -57,6 +52,11 @@ pub struct NodeConfig {
     pub peer_listen: SocketAddr,
     /// The other nodes, and the addresses at which this one reaches them.
     pub peers: BTreeMap<String, SocketAddr>,
+    /// Addresses of nodes that are not among the peers, by name, such as those of other cells and regions. They override
+    /// advertised ones.
+    pub addresses: BTreeMap<String, String>,
+    /// Its place in the cluster.
+    pub place: Place,
     /// The cluster's shared secret.
     pub secret: Secret,
     /// Settings of the mode by name: [`fn@settings`].
@@ -101,34 +101,23 @@ pub async fn run(
     config: NodeConfig,
     shutdown: impl Future<Output = ()> + Send + 'static,
 ) -> Result<(), NodeError> {
-    let deployment = deployment(config.style, &config.settings)?;
-    run_in(config, deployment, shutdown).await
-}
-
-/// Like [`run`], in a deployment that began as [`fn@deployment`] of the same settings.
-pub async fn run_in(
-    config: NodeConfig,
-    deployment: Deployment,
-    shutdown: impl Future<Output = ()> + Send + 'static,
-) -> Result<(), NodeError> {
-    run_boxed(config, deployment, Box::pin(shutdown)).await
+    run_boxed(config, Box::pin(shutdown)).await
 }
 
 /// Boxed, so that the node's code is compiled in this crate and not again in each caller.
 fn run_boxed(
     config: NodeConfig,
-    deployment: Deployment,
     shutdown: BoxFuture<'static, ()>,
 ) -> BoxFuture<'static, Result<(), NodeError>> {
     Box::pin(async move {
         match config.style {
             Style::Leader => {
                 let options = parse_leader(&config.settings)?;
-                run_as::<LeaderMember>(config, options, deployment, shutdown).await
+                run_as::<LeaderMember>(config, options, shutdown).await
             }
             Style::Quorum => {
                 let options = settings::parse_quorum(&config.settings, config.peers.len() + 1)?;
-                run_as::<QuorumMember>(config, options, deployment, shutdown).await
+                run_as::<QuorumMember>(config, options, shutdown).await
             }
         }
     })
@@ -137,7 +126,6 @@ fn run_boxed(
 async fn run_as<M: member::Member>(
     config: NodeConfig,
     options: M::Options,
-    deployment: Deployment,
     shutdown: BoxFuture<'static, ()>,
 ) -> Result<(), NodeError> {
     let bugs = config.bugs.iter().try_fold(Bugs::NONE, |bugs, name| name.parse().map(|bug| bugs.and(bug)))?;
@@ -148,13 +136,14 @@ async fn run_as<M: member::Member>(
         secret: config.secret.clone(),
         options,
         bugs,
+        place: config.place.clone(),
     };
     let clients = Clients {
         listen: config.client_listen.to_string(),
-        bounds: host::bounds(config.peers.len().max(deployment.regions.len())),
+        bounds: host::bounds(config.peers.len().max(plan.place.regions.len())),
     };
-    let world = host::world(config, &deployment)?;
-    Ok(Node::<M>::start_in(plan, deployment, clients, world).await?.serve(shutdown).await?)
+    let world = host::world(config)?;
+    Ok(Node::<M>::start(plan, clients, world).await?.serve(shutdown).await?)
 }
 
 /// A node's clients.
@@ -179,24 +168,14 @@ pub struct Node<M> {
 impl<M: member::Member> Node<M> {
     /// Starts a node's part in its cluster, then listens for clients.
     pub async fn start(plan: Plan<M::Options>, clients: Clients, world: World) -> Result<Self, MemberError> {
-        Self::start_in(plan, Deployment::default(), clients, world).await
-    }
-
-    /// Like [`start`](Self::start), in a deployment.
-    pub async fn start_in(
-        plan: Plan<M::Options>,
-        deployment: Deployment,
-        clients: Clients,
-        world: World,
-    ) -> Result<Self, MemberError> {
         let (name, began) = (plan.name.clone(), world.clock.now());
         tracing::info!("starting node {name}, version {}", env!("CARGO_PKG_VERSION"));
         crate::migration::before_start(&world, &name).await?;
-        cells::keep_layout(&name, &deployment.cells, &world).await?;
+        cells::keep_layout(&name, &plan.place.cells, &world).await?;
         let Clients { listen, mut bounds } = clients;
-        let cells = Cells::new(&name, &deployment.cells, &mut bounds, plan.bugs, &world);
+        let cells = Cells::new(&name, &plan.place.cells, &mut bounds, plan.bugs, &world);
         let cells = cells.map(|cells| Arc::new(cells) as Arc<dyn Dispatcher>);
-        let member = Arc::new(M::start_in(plan, deployment, world.clone()).await?);
+        let member = Arc::new(M::start(plan, world.clone()).await?);
         let listener = world.net.listen(&listen).await;
         let listener = listener.map_err(|source| MemberError::Listen { address: listen.clone(), source })?;
         let took = (world.clock.now() - began).as_millis();

@@ -33,7 +33,7 @@ pub use listener::serve;
 pub use secret::{Secret, SecretError};
 
 /// The version of framing, handshake and bodies. A node rejects peers of another version.
-pub const PROTOCOL: u16 = 6;
+pub const PROTOCOL: u16 = 7;
 
 /// How long a link with pending calls may receive nothing before its connection counts as dead.
 pub const SILENCE: Duration = Duration::from_millis(500);

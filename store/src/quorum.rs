@@ -18,7 +18,7 @@
 //! `GET /growler/status` returns the node's clocks, `style`, `members` (each `up` or `down`), `owned` ring partitions,
 //! `tables`, and counts of `hints` and `keys` (including tombstones).
 //!
-//! In released names, a *style* is a replication mode, an *owner* is a replica, and a *stand-in* is a fallback node.
+//! In the code, a *style* is a replication mode, an *owner* is a replica, and a *stand-in* is a fallback node.
 
 pub mod catalogue;
 mod cluster;

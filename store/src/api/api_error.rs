@@ -6,10 +6,11 @@ use serde::Serialize;
 use serde::ser::{SerializeMap, Serializer};
 
 use super::arn::{self, ArnError};
-use super::backend::{BackendError, Extension, Limit, StoreError};
+use super::backend::{BackendError, Extension, Limit};
 use super::exception::Exception;
 use crate::expression::{ExpressionError, KeyConditionError, PlaceholderError};
 use crate::item::json::{ValueError, Wire};
+use crate::item::schema_encoding::DamagedSettings;
 use crate::item::{Item, SchemaMismatch};
 use crate::mutation::{MutationRefused, Throttled};
 use crate::partiql::StatementError;
@@ -183,7 +184,8 @@ impl From<BackendError> for ApiError {
             BackendError::LimitExceeded(_) => Exception::LimitExceeded,
             BackendError::NotOffered => Exception::UnknownOperation,
             BackendError::TableInUse(_) | BackendError::TableBeingCreated(_) => Exception::ResourceInUse,
-            BackendError::Throttled(what) => return Self::throttled(Limit::Provisioned, what.clone()),
+            BackendError::Throttled(limit, what) => return Self::throttled(*limit, what.clone()),
+            BackendError::Rejected(exception, _) => *exception,
             BackendError::Unavailable(_) => Exception::ServiceUnavailable,
             BackendError::Unknown(_) => Exception::InternalServerError,
             BackendError::Validation(_) => Exception::Validation,
@@ -192,13 +194,9 @@ impl From<BackendError> for ApiError {
     }
 }
 
-impl From<StoreError> for ApiError {
-    fn from(error: StoreError) -> Self {
-        match error {
-            StoreError::Backend(error) => error.into(),
-            StoreError::Throttled(limit, what) => Self::throttled(limit, what),
-            StoreError::Rejected(exception, message) => Self::new(exception, message),
-        }
+impl From<DamagedSettings> for ApiError {
+    fn from(error: DamagedSettings) -> Self {
+        BackendError::from(error).into()
     }
 }
 

@@ -10,7 +10,6 @@
 //! A call's future is dropped when its client disconnects. The operation may then be applied or not, but never in part.
 
 mod error;
-mod item_store;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -19,9 +18,8 @@ use async_trait::async_trait;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
-pub use self::error::BackendError;
-pub(crate) use self::error::{Limit, StoreError};
-pub(crate) use self::item_store::{ItemStore, ItemStoreRef, call_items};
+pub use self::error::{BackendError, Limit};
+use crate::bugs::Bugs;
 use crate::item::index::IndexId;
 use crate::item::key::KeyRange;
 use crate::item::{Item, KeyValue, PrimaryKey, SortCondition, TableSchema, key};
@@ -159,9 +157,9 @@ pub trait Backend: Send + Sync {
     /// Reads the next items of a table, in the order of storage keys.
     async fn scan(&self, range: ScanRange, consistency: Consistency) -> Result<Page, BackendError>;
 
-    /// The item operations with the errors that [`BackendError`] lacks. Only the store's own backends have them.
-    fn item_store(&self) -> Option<ItemStoreRef<'_>> {
-        None
+    /// The node's planted bugs, for those that are in the API's handlers.
+    fn bugs(&self) -> Bugs {
+        Bugs::NONE
     }
 }
 

@@ -1,12 +1,13 @@
 //! DynamoDB's exceptions: their names on the wire and their HTTP status.
 
 use http::StatusCode;
+use serde::{Deserialize, Serialize};
 
 macro_rules! exceptions {
     ($($name:ident = $type_name:literal,)+) => {
         /// The exceptions that the store responds with.
-        #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-        pub(crate) enum Exception {
+        #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+        pub enum Exception {
             $($name,)+
         }
 

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use serde::{Deserialize, Serialize};
 
-use super::backend::StoreError;
+use super::backend::BackendError;
 use crate::item::definition::TableDefinition;
 use crate::item::replicas::ReplicaChange;
 use crate::item::{Item, TableSchema};
@@ -23,14 +23,14 @@ pub struct Features {
 #[async_trait]
 pub(crate) trait GlobalTables: Send + Sync {
     /// Begins to create or delete replicas.
-    async fn update_replicas(&self, table: &str, change: &ReplicaChange) -> Result<(), StoreError>;
+    async fn update_replicas(&self, table: &str, change: &ReplicaChange) -> Result<(), BackendError>;
 
     /// The logged conflicts of the next items from a storage key on, and the key at which the rest begins.
     async fn conflicts(
         &self,
         table: &str,
         from: Vec<u8>,
-    ) -> Result<(Vec<Conflict>, Option<Vec<u8>>), StoreError>;
+    ) -> Result<(Vec<Conflict>, Option<Vec<u8>>), BackendError>;
 }
 
 /// Concurrent writes of one item, as a region resolved them. It is stored.
@@ -54,23 +54,23 @@ pub(crate) struct ConflictingWrite {
 #[async_trait]
 pub(crate) trait Backups: Send + Sync {
     /// Fixes the state that the backup will have.
-    async fn create(&self, table: &str, name: String) -> Result<Backup, StoreError>;
+    async fn create(&self, table: &str, name: String) -> Result<Backup, BackendError>;
 
-    async fn describe(&self, id: &str) -> Result<Backup, StoreError>;
+    async fn describe(&self, id: &str) -> Result<Backup, BackendError>;
 
-    async fn delete(&self, id: &str) -> Result<Backup, StoreError>;
+    async fn delete(&self, id: &str) -> Result<Backup, BackendError>;
 
     /// All backups, in the order of their ids.
-    async fn list(&self) -> Result<Vec<Backup>, StoreError>;
+    async fn list(&self) -> Result<Vec<Backup>, BackendError>;
 
     /// Enables point-in-time recovery with a retention, or disables it.
-    async fn set_recovery(&self, table: &str, days: Option<u32>) -> Result<(), StoreError>;
+    async fn set_recovery(&self, table: &str, days: Option<u32>) -> Result<(), BackendError>;
 
     /// None if it is disabled.
-    async fn recovery(&self, table: &str) -> Result<Option<Recovery>, StoreError>;
+    async fn recovery(&self, table: &str) -> Result<Option<Recovery>, BackendError>;
 
     /// Begins a restore into the table that `target` makes of the source's definition.
-    async fn restore(&self, source: Source<'_>, target: &Target<'_>) -> Result<(), StoreError>;
+    async fn restore(&self, source: Source<'_>, target: &Target<'_>) -> Result<(), BackendError>;
 }
 
 /// A backup, with the table as it was.
@@ -103,7 +103,7 @@ pub(crate) struct Recovery {
 }
 
 /// Turns the definition of a restore's source into that of the new table.
-pub(crate) type Target<'a> = dyn Fn(&mut TableDefinition) -> Result<(), StoreError> + Send + Sync + 'a;
+pub(crate) type Target<'a> = dyn Fn(&mut TableDefinition) -> Result<(), BackendError> + Send + Sync + 'a;
 
 /// What is restored.
 #[derive(Clone, Copy)]

@@ -44,9 +44,6 @@ use super::transport::client_limits::Bounds;
 use super::transport::signature;
 use crate::world::{BoxStream, Clock, HttpTimer, Listener, Seldom, Spawn};
 
-#[allow(deprecated)]
-pub use crate::compat::deprecated::serve_connection;
-
 /// The response header that names the partition which decided the request.
 pub const PARTITION_HEADER: &str = "x-growler-partition";
 

@@ -1,11 +1,10 @@
 //! Keeps a node's cells the same for as long as it has data: with other cells, tables would be looked for where they are not.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::Path;
 
 use crate::compile_time::collect_tree::CollectTree;
-use crate::deployment::CellOptions;
 use crate::engine::Engine;
 use crate::member::MemberError;
 use crate::world::{Disk, OpenMode, World};
@@ -15,9 +14,13 @@ const FILE: &str = "CELLS";
 const NO_CELLS: &str = "no cells";
 
 /// Records the cells in a new data directory, or checks them against the record.
-pub(crate) async fn keep_layout(node: &str, options: &CellOptions, world: &World) -> Result<(), MemberError> {
-    let cells = Vec::from_iter(options.nodes.values().map(String::as_str).collect_tree::<BTreeSet<_>>());
-    let wanted = match options.nodes.get(node) {
+pub(crate) async fn keep_layout(
+    node: &str,
+    nodes: &BTreeMap<String, String>,
+    world: &World,
+) -> Result<(), MemberError> {
+    let cells = Vec::from_iter(nodes.values().map(String::as_str).collect_tree::<BTreeSet<_>>());
+    let wanted = match nodes.get(node) {
         Some(own) => format!("cell {own} of {}", cells.join(", ")),
         None if cells.is_empty() => NO_CELLS.to_owned(),
         None => {

@@ -1,7 +1,7 @@
 //! Crash-safe conversion of a data directory, one format at a time.
 //!
-//! 1. Write and sync a staged copy of the tables and of each log segment. The old release can still open the directory.
-//! 2. Commit by replacing `VERSION` with the new format, marked `staged`. Earlier releases reject that mark.
+//! 1. Write and sync a staged copy of the tables and of each log segment. The directory still opens in the old format.
+//! 2. Commit by replacing `VERSION` with the new format, marked `staged`. A node of the old format rejects that mark.
 //! 3. Rename the copies over the originals, then remove the mark.
 //!
 //! A restart before the commit starts over; a restart after it repeats step 3. A format that keeps the old bytes valid

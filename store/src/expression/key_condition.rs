@@ -8,9 +8,6 @@ use super::error::ExpressionError;
 use crate::item::composite::MAX_PARTS;
 use crate::item::{AttributeValue, KeyAttribute, KeyValue, SortCondition, TableSchema};
 
-#[allow(deprecated)]
-pub use crate::compat::deprecated::parse_key_condition;
-
 /// The key conditions of a query, not yet checked against a table.
 #[derive(Clone, Debug, PartialEq)]
 pub struct KeyCondition(Vec<OneKey>);

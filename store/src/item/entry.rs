@@ -31,7 +31,7 @@ impl TableSchema {
         self.entry_of_any_size(index, item)
     }
 
-    /// The same without the limits on key sizes. Earlier releases backfilled oversized keys, and those entries must
+    /// The same without the limits on key sizes. A stored index may have oversized keys, and those entries must
     /// remain usable as cursors and leave with their items.
     pub(crate) fn entry_of_any_size(&self, index: &Index, item: &Item) -> Option<(Vec<u8>, Item)> {
         let mut key = index.hash.value_in(item)?.storage_prefix();

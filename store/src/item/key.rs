@@ -14,6 +14,7 @@ use serde::{Deserialize, Serialize};
 
 use super::number::Number;
 use super::value::AttributeValue;
+use crate::hash::Hasher;
 
 /// The longest hash key, in bytes.
 pub const MAX_HASH_KEY: usize = 2048;
@@ -156,20 +157,14 @@ impl KeyValue {
         }
     }
 
-    /// The position in the hash space that places the key: equal on every node, for ever. FNV-1a
-    /// over the ordered bytes, then MurmurHash3's 64-bit finaliser, which spreads short keys over
-    /// the high bits that ranges are cut by.
+    /// The position in the hash space that places the key: equal on every node, for ever.
     #[must_use]
     pub fn partition_hash(&self) -> u64 {
         let mut bytes = Vec::with_capacity(self.len() + 24);
         self.write_ordered(&mut bytes);
-        let mut hash = 0xcbf2_9ce4_8422_2325_u64;
-        for byte in bytes {
-            hash = (hash ^ u64::from(byte)).wrapping_mul(0x0000_0100_0000_01b3);
-        }
-        hash = (hash ^ (hash >> 33)).wrapping_mul(0xff51_afd7_ed55_8ccd);
-        hash = (hash ^ (hash >> 33)).wrapping_mul(0xc4ce_b9fe_1a85_ec53);
-        hash ^ (hash >> 33)
+        let mut hasher = Hasher::default();
+        hasher.bytes(&bytes);
+        hasher.finish()
     }
 
     /// The start of the storage key of every item with this hash key.

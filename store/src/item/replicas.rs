@@ -183,7 +183,7 @@ pub(crate) fn note_absent(table: &mut TableDefinition, region: &str, id: Replica
     }
 }
 
-/// Adds what another region knows of the same global table. A region that runs an earlier release asks no arbiter. If it
+/// Adds what another region knows of the same global table. A stored deletion may have asked no arbiter. If that region
 /// and this one delete each other's replicas, the table becomes an ordinary one instead, so that its items remain.
 pub(crate) fn merge(own: &mut TableDefinition, other: &TableDefinition) {
     let (Some(global), Some(theirs)) = (&mut own.settings.global, other.settings.global.clone()) else {

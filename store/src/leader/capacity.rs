@@ -38,13 +38,13 @@ use super::protocol::wire::{CATALOGUE, GroupId};
 use super::route::{Router, unavailable};
 use super::state_machine::catalogue::by_name;
 use super::tables::Tables;
-use crate::api::backend::{Limit, StoreError, Together, Transaction};
+use crate::api::backend::{Limit, Together, Transaction};
 use crate::api::{BackendError, Consistency};
 use crate::bugs::Bug;
-use crate::deployment::{CapacityOptions, Scaling};
 use crate::item::definition::TableDefinition;
 use crate::item::size::{item_size, read_units};
 use crate::item::{Billing, PrimaryKey};
+use crate::leader::options::{CapacityOptions, Scaling};
 use crate::mutation::Throttled;
 
 /// How often a node reports its use.
@@ -75,7 +75,7 @@ impl Capacity {
             queue: Queue::new(router.clock.clone(), options.max_requests, options.queue_timeout),
             buckets: Mutex::default(),
             allocator: Mutex::new(Allocator::new(options.burst)),
-            options: options.clone(),
+            options: *options,
             router,
             tables,
         }
@@ -93,7 +93,7 @@ impl Capacity {
         hash: u64,
         consistency: Consistency,
         operation: impl Fn(TableId) -> Operation,
-    ) -> Result<Ticket<'_>, StoreError> {
+    ) -> Result<Ticket<'_>, BackendError> {
         let (mut prepaid, mut open) = (Vec::new(), None);
         if let Some(tables) = self.enforced()
             && let Some(entry) = by_name(&tables, table)
@@ -115,7 +115,7 @@ impl Capacity {
 
     /// Admits a whole transaction. It is priced by its request, since its outcome need not show the items. One that repeats a
     /// committed transaction is priced as a read.
-    pub(crate) async fn admit_writes(&self, transaction: &Transaction) -> Result<Ticket<'_>, StoreError> {
+    pub(crate) async fn admit_writes(&self, transaction: &Transaction) -> Result<Ticket<'_>, BackendError> {
         let mut prepaid = Vec::new();
         if let Some(tables) = self.enforced() {
             let is_repeat = Box::pin(self.is_repeat(transaction)).await?;
@@ -154,7 +154,10 @@ impl Capacity {
     }
 
     /// Admits a transaction that reads.
-    pub(crate) async fn admit_reads(&self, keys: &[(String, PrimaryKey)]) -> Result<Ticket<'_>, StoreError> {
+    pub(crate) async fn admit_reads(
+        &self,
+        keys: &[(String, PrimaryKey)],
+    ) -> Result<Ticket<'_>, BackendError> {
         let mut prepaid = Vec::new();
         if let Some(tables) = self.enforced() {
             for (table, key) in keys {
@@ -172,20 +175,20 @@ impl Capacity {
         table: &str,
         prepaid: Vec<(Account, f64)>,
         open: Option<(Bill, GroupId, f64)>,
-    ) -> Result<Ticket<'_>, StoreError> {
+    ) -> Result<Ticket<'_>, BackendError> {
         if !prepaid.is_empty() {
             self.prepay(&prepaid)?;
         }
         let Some(slot) = self.queue.enter(table).await else {
             self.pay(refund(&prepaid));
             let what = Throttled { table: table.to_owned(), index: None, reads: false };
-            return Err(StoreError::Throttled(Limit::Queue, what));
+            return Err(BackendError::Throttled(Limit::Queue, what));
         };
         Ok(Ticket { capacity: self, _slot: slot, prepaid, open })
     }
 
     /// Pays into all accounts, or into none if one of them is empty.
-    fn prepay(&self, costs: &[(Account, f64)]) -> Result<(), StoreError> {
+    fn prepay(&self, costs: &[(Account, f64)]) -> Result<(), BackendError> {
         let (tables, map, now) = (self.tables.copy(), self.router.map(), self.router.clock.now());
         let mut buckets = self.buckets.lock();
         for &(account @ (resource, group), units) in costs {
@@ -201,7 +204,7 @@ impl Capacity {
                 }
                 let on_demand = entry.schema.billing == Billing::PayPerRequest;
                 let limit = if on_demand { Limit::OnDemand } else { Limit::Provisioned };
-                return Err(StoreError::Throttled(limit, throttled(entry, resource)));
+                return Err(BackendError::Throttled(limit, throttled(entry, resource)));
             }
         }
         costs.iter().for_each(|(account, units)| buckets.pay(*account, *units));

@@ -18,9 +18,10 @@ use super::tables::Tables;
 use super::topology::splitter::Splitter;
 use crate::api::backend::TableStatus;
 use crate::api::{BackendError, Features};
-use crate::deployment::Deployment;
 use crate::item::global::ReplicaState;
 use crate::leader::backup::archive::Archive;
+use crate::leader::options::Options;
+use crate::member::Plan;
 use crate::peer::Connector;
 
 /// Global tables and backups on one node.
@@ -36,24 +37,23 @@ pub(crate) struct Extensions {
 
 impl Extensions {
     pub(crate) fn new(
-        name: &str,
-        deployment: &Deployment,
+        plan: &Plan<Options>,
         connector: &Connector,
         (router, tables, splitter): (&Arc<Router>, &Arc<Tables>, &Arc<Splitter>),
     ) -> Self {
         let (world, mut all) = (&connector.world, Self::default());
 
-        if let Some(regions) = Regions::new(name, &deployment.regions, connector).map(Arc::new) {
+        if let Some(regions) = Regions::new(&plan.name, &plan.place.regions, connector).map(Arc::new) {
             let service = Arc::new(ReplicaService { router: router.clone(), tables: tables.clone() });
             all.region = Some(regions.own.as_str().into());
             all.strong = Some(StrongTables::new(world, regions.clone(), service.clone()));
             all.global_tables = Some(Arc::new(GlobalTables::new(regions.clone(), service)));
             all.replicator = Some(Replicator { router: router.clone(), regions });
         }
-        if let Some(disk) = &deployment.archive {
+        if let Some(disk) = &plan.place.archive {
             let (router, tables, splitter) = (router.clone(), tables.clone(), splitter.clone());
             let archive = Archive::new(world.clone(), disk.clone());
-            let interval = deployment.archive_interval;
+            let interval = plan.options.archive_interval;
             let archiver = Archiver::new(world, router.clone(), tables.clone(), archive.clone(), interval);
             all.archiver = Some(Arc::new(archiver));
             all.restorer = Some(Restorer { router, tables, splitter, archive });

@@ -8,8 +8,6 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use async_trait::async_trait;
-
 use super::capacity::Capacity;
 use super::extensions::Extensions;
 use super::global::strong::StrongTable;
@@ -21,11 +19,10 @@ use super::tables::Tables;
 use super::transactions::coordinator::Coordinator;
 use super::transactions::reader::Reader;
 use crate::api::backend::{
-    Got, IndexRange, ItemStore, Page, QueryRange, ScanRange, StoreError, Together, Transacted, Transaction,
-    Written,
+    Got, IndexRange, Page, QueryRange, ScanRange, Together, Transacted, Transaction, Written,
 };
-use crate::api::{Ask, BackendError, Consistency};
-use crate::bugs::{Bug, Bugs};
+use crate::api::{BackendError, Consistency};
+use crate::bugs::Bug;
 use crate::item::index::IndexId;
 use crate::item::key::{KeyRange, hashes};
 use crate::item::size::item_size;
@@ -62,7 +59,7 @@ impl LeaderItems {
         &self,
         range: &QueryRange,
         consistency: Consistency,
-    ) -> Result<Option<Page>, StoreError> {
+    ) -> Result<Option<Page>, BackendError> {
         let QueryRange { forward, max_items, max_bytes, .. } = *range;
         let rank = |key: &PrimaryKey| match key.range {
             Some(KeyValue::N(n)) if n.is_negative() => {
@@ -112,8 +109,8 @@ impl LeaderItems {
         name: &str,
         hash: u64,
         operation: impl Fn(TableId) -> Operation,
-        work: impl Future<Output = Result<Outcome, StoreError>>,
-    ) -> Result<Served, StoreError> {
+        work: impl Future<Output = Result<Outcome, BackendError>>,
+    ) -> Result<Served, BackendError> {
         let ticket = self.capacity.admit(name, hash, Consistency::Strong, operation).await?;
         let (outcome, (group, range)) = (work.await?, self.router.map().locate(hash));
         ticket.settle(&outcome);
@@ -139,7 +136,7 @@ impl LeaderItems {
         keys: &KeyRange,
         shape: PageShape,
         consistency: Consistency,
-    ) -> Result<Page, StoreError> {
+    ) -> Result<Page, BackendError> {
         let Some(table) = self.strong(name, consistency).await? else {
             return self.pages(name, keys, shape, consistency).await;
         };
@@ -178,7 +175,7 @@ impl LeaderItems {
         hash: u64,
         consistency: Consistency,
         operation: impl Fn(TableId) -> Operation,
-    ) -> Result<Served, StoreError> {
+    ) -> Result<Served, BackendError> {
         let ticket = self.capacity.admit(name, hash, consistency, &operation).await?;
         let deadline = self.router.deadline();
         loop {
@@ -205,7 +202,7 @@ impl LeaderItems {
         range: &KeyRange,
         page: PageShape,
         consistency: Consistency,
-    ) -> Result<(Page, (u64, u64)), StoreError> {
+    ) -> Result<(Page, (u64, u64)), BackendError> {
         let read = |table| RangeRead {
             table,
             index: page.index,
@@ -234,7 +231,7 @@ impl LeaderItems {
         keys: &KeyRange,
         mut shape: PageShape,
         consistency: Consistency,
-    ) -> Result<Page, StoreError> {
+    ) -> Result<Page, BackendError> {
         let mut whole = Page::default();
         let (first, last) = hashes(keys);
         let hashes = first..=last.max(first);
@@ -278,9 +275,9 @@ fn is_unknown_table(outcome: &Outcome) -> bool {
     matches!(outcome, Outcome::NoSuchTable | Outcome::Applied(Reply::NoSuchTable))
 }
 
-#[async_trait]
-impl ItemStore for LeaderItems {
-    async fn write(&self, mutation: Mutation, _ask: &Ask) -> Result<Written, StoreError> {
+/// Each has the contract of its namesake in [`crate::api::backend::Backend`].
+impl LeaderItems {
+    pub(super) async fn write(&self, mutation: Mutation) -> Result<Written, BackendError> {
         let hash = mutation.key.partition_hash();
         let at_ms = self.router.wall_ms();
         let propose =
@@ -299,27 +296,26 @@ impl ItemStore for LeaderItems {
         }
     }
 
-    async fn transact(&self, transaction: Transaction) -> Result<Transacted, StoreError> {
+    pub(super) async fn transact(&self, transaction: Transaction) -> Result<Transacted, BackendError> {
         self.reject_strong(transaction.mutations.iter().map(|mutation| mutation.table.as_str()).collect())
             .await?;
         let _ticket = self.capacity.admit_writes(&transaction).await?;
         Ok(self.coordinator.transact(transaction).await?)
     }
 
-    async fn get_together(&self, keys: &[(String, PrimaryKey)]) -> Result<Together, StoreError> {
+    pub(super) async fn get_together(&self, keys: &[(String, PrimaryKey)]) -> Result<Together, BackendError> {
         self.reject_strong(keys.iter().map(|(table, _)| table.as_str()).collect()).await?;
         let ticket = self.capacity.admit_reads(keys).await?;
         let reader = Reader { router: &self.router, tables: &self.tables };
         Ok(reader.read(keys).await.inspect(|read| ticket.settle_reads(read))?)
     }
 
-    async fn get(
+    pub(super) async fn get(
         &self,
         table: &str,
         key: &PrimaryKey,
         consistency: Consistency,
-        _ask: &Ask,
-    ) -> Result<Got, StoreError> {
+    ) -> Result<Got, BackendError> {
         let get = |table| Operation::Get { table, key: key.clone() };
         let Served { outcome, partition, .. } = match self.strong(table, consistency).await? {
             Some(strong) => {
@@ -336,7 +332,11 @@ impl ItemStore for LeaderItems {
         }
     }
 
-    async fn query(&self, range: QueryRange, consistency: Consistency) -> Result<Page, StoreError> {
+    pub(super) async fn query(
+        &self,
+        range: QueryRange,
+        consistency: Consistency,
+    ) -> Result<Page, BackendError> {
         if self.router.bugs.has(Bug::NegativeKeysReversed)
             && let Some(page) = Box::pin(self.query_by_magnitude(&range, consistency)).await?
         {
@@ -348,21 +348,25 @@ impl ItemStore for LeaderItems {
         Ok(self.skip_one(range.start.is_some(), page))
     }
 
-    async fn scan(&self, range: ScanRange, consistency: Consistency) -> Result<Page, StoreError> {
+    pub(super) async fn scan(
+        &self,
+        range: ScanRange,
+        consistency: Consistency,
+    ) -> Result<Page, BackendError> {
         let ScanRange { max_items, max_bytes, .. } = range;
         let shape = PageShape { forward: true, max_items, max_bytes, ..PageShape::default() };
         let page = self.items(&range.table, &range.storage_range(), shape, consistency).await?;
         Ok(self.skip_one(range.start.is_some(), page))
     }
 
-    async fn index(&self, range: IndexRange, consistency: Consistency) -> Result<Page, StoreError> {
+    pub(super) async fn index(
+        &self,
+        range: IndexRange,
+        consistency: Consistency,
+    ) -> Result<Page, BackendError> {
         let IndexRange { table, index, keys, whole, forward, max_bytes, max_items } = range;
         let page =
             PageShape { index: Some(index), whole, is_synchronized: false, forward, max_items, max_bytes };
         self.pages(&table, &keys, page, consistency).await
-    }
-
-    fn bugs(&self) -> Bugs {
-        self.router.bugs
     }
 }

@@ -33,7 +33,6 @@ use super::transactions::coordinator::Coordinator;
 use crate::admin::Administered;
 use crate::api::{Backend, Features};
 use crate::bugs::{Bug, Bugs};
-use crate::deployment::Deployment;
 use crate::member::{Foundation, Member, MemberError, Plan};
 use crate::world::World;
 
@@ -58,34 +57,26 @@ impl Member for LeaderMember {
     type Options = Options;
 
     async fn start(plan: Plan<Options>, world: World) -> Result<Self, MemberError> {
-        Self::start_in(plan, Deployment::default(), world).await
-    }
-
-    async fn start_in(
-        plan: Plan<Options>,
-        deployment: Deployment,
-        world: World,
-    ) -> Result<Self, MemberError> {
         let Plan { options, bugs, .. } = plan;
-        let mut foundation = Foundation::lay(&plan, &deployment, options.partitions, None, &world).await?;
-        let record = joining::enter(&foundation, options.partitions, &deployment, &world).await?;
+        let mut foundation = Foundation::lay(&plan, options.partitions, None, &world).await?;
+        let record = joining::enter(&foundation, &plan, &world).await?;
         if foundation.nonce.is_some() {
             foundation.connector.identity.node = format!("{}#{}", plan.name, record.me);
         }
         let connector = foundation.connector.clone();
-        let router = Arc::new(Router::new(record.me, record.map.clone(), connector, &options, &deployment));
+        let router = Arc::new(Router::new(record.me, record.map.clone(), connector, &options));
         let tables = Arc::new(Tables { router: router.clone() });
-        let capacity = Arc::new(Capacity::new(router.clone(), tables.clone(), &deployment.capacity));
+        let capacity = Arc::new(Capacity::new(router.clone(), tables.clone(), &options.throughput));
         let feeder = Arc::new(Feeder::new(router.clone(), tables.clone()));
         let expiry =
-            Arc::new(Expiry { router: router.clone(), ages: options.ages(), delay: deployment.ttl_delay });
+            Arc::new(Expiry { router: router.clone(), ages: options.ages(), delay: options.ttl_delay });
         let coordinator = Arc::new(Coordinator::new(&world, router.clone(), tables.clone(), &options));
-        let splitter = Arc::new(Splitter::new(&world, router.clone(), tables.clone(), &deployment.splits));
-        let replace_after = deployment.placement.replace_after;
+        let splitter = Arc::new(Splitter::new(&world, router.clone(), tables.clone(), &options.splits));
+        let replace_after = options.replace_after;
         let reconciler =
             Arc::new(Reconciler { router: router.clone(), splitter: splitter.clone(), replace_after });
         let parts = (&router, &tables, &splitter);
-        let extensions = Arc::new(Extensions::new(&plan.name, &deployment, &foundation.connector, parts));
+        let extensions = Arc::new(Extensions::new(&plan, &foundation.connector, parts));
         let duties =
             duties(router.clone(), feeder.clone(), expiry, coordinator.clone(), splitter, extensions.clone());
         let node = (world.clone(), foundation.engine.clone(), foundation.shutdown.clone());
@@ -133,7 +124,7 @@ impl Member for LeaderMember {
             extensions,
             pages: 0.into(),
         };
-        let store = Arc::new(LeaderStore { groups: router.groups(), router: router.clone(), tables, items });
+        let store = Arc::new(LeaderStore { router: router.clone(), tables, items });
         Ok(Self { store, router, feeder, hosting_failure, foundation })
     }
 
@@ -188,22 +179,10 @@ impl Member for LeaderMember {
 }
 
 impl LeaderMember {
-    /// This node's replicas at its start, the catalogue's first.
-    #[must_use]
-    pub fn groups(&self) -> &[Arc<RaftGroup>] {
-        &self.store.groups
-    }
-
     /// This node's replicas now, the catalogue's first.
     #[must_use]
     pub fn replicas(&self) -> Vec<Arc<RaftGroup>> {
         self.router.groups()
-    }
-
-    /// The name of a founder. They are numbered from 1 in the order of their names.
-    pub(crate) fn name_of(&self, id: NodeId) -> Option<&str> {
-        let position = usize::try_from(id).ok()?.checked_sub(1)?;
-        self.foundation.members.get(position).map(String::as_str)
     }
 
     fn replica(&self, group: &RaftGroup) -> Value {

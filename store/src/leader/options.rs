@@ -23,6 +23,18 @@ pub struct Options {
     pub token_window: Duration,
     /// The read units, and as many write units, a second for each table and global index. None is no limit.
     pub capacity: Option<u32>,
+    /// How each table's own throughput is enforced, and how many requests a node takes.
+    pub throughput: CapacityOptions,
+    /// Replicas per partition in a new cluster; none: one per founder.
+    pub replicas: Option<u32>,
+    /// How long a node may be unreachable before other nodes take over its replicas.
+    pub replace_after: Duration,
+    /// When a partition splits.
+    pub splits: SplitOptions,
+    /// How often the log is archived.
+    pub archive_interval: Duration,
+    /// How long an expired item stays.
+    pub ttl_delay: Duration,
 }
 
 impl Options {
@@ -30,6 +42,43 @@ impl Options {
     pub(crate) fn ages(&self) -> Duration {
         (self.token_window / 5).clamp(Duration::from_secs(1), Duration::from_secs(60))
     }
+}
+
+/// When a partition splits.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct SplitOptions {
+    /// The bytes of items and index entries above which a partition splits.
+    pub(crate) size: Option<u64>,
+    /// The requests per second above which it splits.
+    pub(crate) heat: Option<u64>,
+    /// The time over which that rate is measured.
+    pub(crate) window: Duration,
+    /// No split starts once there are so many open partitions.
+    pub(crate) max_partitions: u32,
+}
+
+/// The settings of per-table capacity. A number for `capacity` is in [`Options::capacity`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct CapacityOptions {
+    /// Whether each table's own throughput is enforced.
+    pub(crate) per_table: bool,
+    /// How long unused capacity is saved.
+    pub(crate) burst: Duration,
+    pub(crate) scaling: Option<Scaling>,
+    /// The most requests that a node works on at a time.
+    pub(crate) max_requests: usize,
+    /// How long a request may wait for its turn.
+    pub(crate) queue_timeout: Duration,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Scaling {
+    /// The time over which use is averaged.
+    pub(crate) window: Duration,
+    /// Capacity is not lowered below this.
+    pub(crate) min: u64,
+    /// Capacity is not raised above this.
+    pub(crate) max: u64,
 }
 
 /// How a leader proves that a read is linearizable.

@@ -1,14 +1,15 @@
 //! The data that nodes log, store and exchange: commands, messages, the partition map and row formats.
 
-pub(crate) mod cluster_message;
+pub mod cluster_message;
 pub mod command;
 pub(crate) mod control;
 pub mod derived;
 pub(crate) mod encoding;
 pub(crate) mod global_items;
 pub mod group;
+pub(crate) mod log_encoding;
 pub(crate) mod map;
-pub(crate) mod operation;
+pub mod operation;
 pub(crate) mod reconfiguration;
 pub(crate) mod row_format;
 pub(crate) mod table;

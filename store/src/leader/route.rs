@@ -39,7 +39,6 @@ use super::state_machine::state::NoSuchTable;
 use crate::api::BackendError;
 use crate::bugs::{Bug, Bugs};
 use crate::compile_time::erased::Erased;
-use crate::deployment::Deployment;
 use crate::peer::{CallError, Connector};
 use crate::world::{Clock, Mono};
 
@@ -73,18 +72,12 @@ pub struct Router {
 }
 
 impl Router {
-    pub(crate) fn new(
-        me: NodeId,
-        map: PartitionMap,
-        connector: Connector,
-        options: &Options,
-        deployment: &Deployment,
-    ) -> Self {
+    pub(crate) fn new(me: NodeId, map: PartitionMap, connector: Connector, options: &Options) -> Self {
         let clock = connector.world.clock.clone();
         let peers = Arc::new(Peers::new(BTreeMap::new()));
         peers.follow(&map, me, &connector);
         let (map, maps) = watch::channel(Arc::new(map));
-        let burst = deployment.capacity.burst;
+        let burst = options.throughput.burst;
         let admission = |units| Admission::new(clock.clone(), maps, units, burst, connector.bugs);
         Self {
             me,
@@ -365,9 +358,9 @@ impl Router {
     ) -> Result<Outcome, Refusal> {
         // `within` holds its argument twice, so it gets only pointers: the future of every request contains this one.
         let committed = match operation {
-            Operation::Propose(command) => self.within(within, pin!(member.commit(command))).await,
+            Operation::Propose(command) => self.within(within, pin!(member.propose(command))).await,
             Operation::Control(control) => {
-                self.within(within, Box::pin(member.commit_control(&control))).await
+                self.within(within, Box::pin(member.propose_control(&control))).await
             }
             read => {
                 let late = || Err(Refusal::Unavailable(String::from("no quorum answered in time")));

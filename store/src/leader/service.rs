@@ -21,7 +21,6 @@ use super::topology::founding::Confirmation;
 use super::topology::joining;
 use super::topology::moves;
 use crate::api::BackendError;
-use crate::compat;
 use crate::peer::Service;
 
 pub(crate) struct PeerService {
@@ -113,10 +112,6 @@ impl PeerService {
                 let spool = self.transfers.finish(&(from.to_owned(), group), transfer, pieces)?;
                 let content = SnapshotContent::Local(Box::new(spool.into()));
                 Box::pin(member.install_content(vote, *meta, content)).await.map(Answer::Snapshot)
-            }
-            Request::Forward { group, within_ms, operation } => {
-                let outcome = Box::pin(self.serve(group, within_ms, operation.into())).await;
-                Ok(Answer::Forwarded(outcome.and_then(compat::wire::outcome)))
             }
         };
         outcome.map_err(|error| error.to_string())

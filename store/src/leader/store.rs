@@ -15,16 +15,14 @@ use super::protocol::operation::{Operation, Outcome};
 use super::protocol::table::Table;
 use super::protocol::wire::GroupId;
 pub use super::protocol::wire::{CATALOGUE, partition_name};
-use super::raft::raft_group::RaftGroup;
 use super::route::{Router, odd};
 use super::tables::{Tables, unfinished};
 use crate::api::backend::{
-    Alteration, Got, IndexRange, ItemStore, ItemStoreRef, Page, QueryRange, ScanRange, TableDescription,
-    Together, Transacted, Transaction, Written,
+    Alteration, Got, IndexRange, Page, QueryRange, ScanRange, TableDescription, Together, Transacted,
+    Transaction, Written,
 };
 use crate::api::{Ask, Backend, BackendError, Consistency};
-use crate::bugs::Bug;
-use crate::compat::backend_error;
+use crate::bugs::{Bug, Bugs};
 use crate::item::definition::TableDefinition;
 use crate::item::global::GlobalTable;
 use crate::item::replicas::revise;
@@ -35,8 +33,6 @@ use crate::record::{ShardPart, ShardRead};
 /// The API backend of one leader-mode node.
 pub struct LeaderStore {
     pub(super) router: Arc<Router>,
-    /// The replicas that the node started with.
-    pub(crate) groups: Vec<Arc<RaftGroup>>,
     pub(crate) tables: Arc<Tables>,
     pub(super) items: LeaderItems,
 }
@@ -154,16 +150,16 @@ impl Backend for LeaderStore {
         Ok(self.describe(&self.tables.alter(table, &revised).await?).await)
     }
 
-    async fn write(&self, mutation: Mutation, ask: &Ask) -> Result<Written, BackendError> {
-        self.items.write(mutation, ask).await.map_err(backend_error)
+    async fn write(&self, mutation: Mutation, _ask: &Ask) -> Result<Written, BackendError> {
+        self.items.write(mutation).await
     }
 
     async fn transact(&self, transaction: Transaction) -> Result<Transacted, BackendError> {
-        self.items.transact(transaction).await.map_err(backend_error)
+        self.items.transact(transaction).await
     }
 
     async fn get_together(&self, keys: &[(String, PrimaryKey)]) -> Result<Together, BackendError> {
-        self.items.get_together(keys).await.map_err(backend_error)
+        self.items.get_together(keys).await
     }
 
     async fn get(
@@ -171,25 +167,25 @@ impl Backend for LeaderStore {
         table: &str,
         key: &PrimaryKey,
         consistency: Consistency,
-        ask: &Ask,
+        _ask: &Ask,
     ) -> Result<Got, BackendError> {
-        self.items.get(table, key, consistency, ask).await.map_err(backend_error)
+        self.items.get(table, key, consistency).await
     }
 
     async fn query(&self, range: QueryRange, consistency: Consistency) -> Result<Page, BackendError> {
-        self.items.query(range, consistency).await.map_err(backend_error)
+        self.items.query(range, consistency).await
     }
 
     async fn scan(&self, range: ScanRange, consistency: Consistency) -> Result<Page, BackendError> {
-        self.items.scan(range, consistency).await.map_err(backend_error)
+        self.items.scan(range, consistency).await
     }
 
     async fn index(&self, range: IndexRange, consistency: Consistency) -> Result<Page, BackendError> {
-        self.items.index(range, consistency).await.map_err(backend_error)
+        self.items.index(range, consistency).await
     }
 
-    fn item_store(&self) -> Option<ItemStoreRef<'_>> {
-        Some(ItemStoreRef(&self.items))
+    fn bugs(&self) -> Bugs {
+        self.router.bugs
     }
 
     fn shards(&self) -> u32 {

@@ -20,7 +20,7 @@
 //! `store/tests/transactions_model.rs` explores every interleaving of two transactions, two partitions and one crash.
 //! `store/tests/clusters/leader_transactions.rs` kills the coordinator after each step.
 //!
-//! In released names, the *home* is the primary participant, a *guest* is a secondary one, and a *hold* is a lock.
+//! In the code, the *home* is the primary participant, a *guest* is a secondary one, and a *hold* is a lock.
 
 pub(crate) mod coordinator;
 pub(crate) mod reader;

@@ -11,11 +11,11 @@ use postcard::{Result, to_stdvec};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-use crate::compat::raft::format_1_name;
 use crate::compile_time::collect_tree::CollectTree;
 use crate::engine::{Converter, EngineError, GroupId, GroupRead, GroupRows, TableId, Value};
 use crate::item::{Billing, Extras, Item, KeyAttribute, TableSchema};
 use crate::leader::protocol::command::{Command, TableEntry, TableState};
+use crate::leader::protocol::log_encoding::format_1_name;
 use crate::leader::protocol::types::{Entry, LogId, NodeId, StoredMembership};
 use crate::mutation::Mutation;
 use crate::quorum::catalogue;

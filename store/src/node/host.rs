@@ -7,12 +7,11 @@ use nix::sys::resource::{Resource, getrlimit};
 use super::{NodeConfig, NodeError};
 use crate::api::Bounds;
 use crate::compile_time::collect_tree::CollectTree;
-use crate::deployment::Deployment;
 use crate::peer::MAX_HANDSHAKES;
 use crate::world::{Clock, Disk, HostClock, HostDisk, Rng, TokioNet, TokioSpawn, VolatileDisk, World};
 
 /// The world of a process.
-pub(super) fn world(config: NodeConfig, deployment: &Deployment) -> Result<World, NodeError> {
+pub(super) fn world(config: NodeConfig) -> Result<World, NodeError> {
     let clock: Arc<dyn Clock> = match &config.clock_page {
         Some(page) => Arc::new(HostClock::with_page(page)?),
         None => Arc::new(HostClock::new()),
@@ -22,7 +21,7 @@ pub(super) fn world(config: NodeConfig, deployment: &Deployment) -> Result<World
     let disk: Arc<dyn Disk> =
         if config.volatile_disk { Arc::new(VolatileDisk::new(Arc::new(disk))) } else { Arc::new(disk) };
     let addresses = config.peers.iter().map(|(name, address)| (name.clone(), address.to_string()));
-    let addresses = addresses.chain(deployment.addresses.clone()).collect_tree();
+    let addresses = addresses.chain(config.addresses).collect_tree();
     Ok(World {
         clock,
         disk,

@@ -3,7 +3,7 @@
 //! Each replication mode has its own settings, and both may use a name with different values. An invalid setting is rejected
 //! before anything starts, with its name and a remedy.
 
-mod deployment;
+mod elasticity;
 mod leader;
 mod quorum;
 
@@ -14,11 +14,10 @@ use std::time::Duration;
 
 use serde::Serialize;
 
-pub(crate) use leader::parse as parse_leader;
+pub use leader::parse as parse_leader;
 pub(super) use quorum::parse as parse_quorum;
 
 use crate::compile_time::collect_tree::CollectTree;
-use crate::deployment::Deployment;
 use crate::quorum::options::Quorum;
 
 /// How a store replicates.
@@ -55,7 +54,7 @@ impl Style {
 
     fn settings(self) -> impl Iterator<Item = &'static SettingInfo> {
         let catalogues: &[&[SettingInfo]] = match self {
-            Self::Leader => &[leader::CATALOGUE, deployment::CATALOGUE],
+            Self::Leader => &[leader::CATALOGUE, elasticity::CATALOGUE],
             Self::Quorum => &[quorum::CATALOGUE],
         };
         catalogues.iter().copied().flatten()
@@ -185,24 +184,8 @@ pub fn complete_settings(
         Style::Leader => leader::parse(given).map(drop)?,
         Style::Quorum => quorum::parse(given, nodes).map(drop)?,
     }
-    deployment(style, given)?;
     let defaults = style.settings().map(|info| (info.name.to_owned(), info.default.to_owned()));
     Ok(defaults.chain(given.clone()).collect_tree())
-}
-
-/// The deployment of a founder with these settings. Those that a mode's `Options` hold are ignored.
-pub fn deployment(style: Style, given: &BTreeMap<String, String>) -> Result<Deployment, SettingError> {
-    let (given, mut deployment) = (Given::new(style, given)?, Deployment::default());
-    if style == Style::Leader {
-        deployment.placement = deployment::placement(&given)?;
-        deployment.splits = deployment::splits(&given)?;
-        deployment.capacity = deployment::capacity(&given)?;
-        deployment.archive_interval = Some(given.seconds("archive-interval", 1, 300)?);
-        deployment.ttl_delay = given.seconds("ttl-delay", 0, 720 * 3600)?;
-    } else {
-        deployment.placement.replace_after = deployment::replace_after(&given)?;
-    }
-    Ok(deployment)
 }
 
 /// How a store tolerates unreachable nodes, according to its settings.

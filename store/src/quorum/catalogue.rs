@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use super::version::Hasher;
+use crate::hash::Hasher;
 use crate::item::TableSchema;
 
 /// A table's number: a hash of its name, the time and the node of its creation.

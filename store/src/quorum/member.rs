@@ -27,13 +27,9 @@ use super::wire::Request;
 use crate::admin::Administered;
 use crate::api::Backend;
 use crate::compile_time::collect_tree::CollectTree;
-use crate::deployment::Deployment;
 use crate::item::PrimaryKey;
 use crate::member::{Foundation, Member, MemberError, Plan};
 use crate::world::World;
-
-#[allow(deprecated)]
-pub use crate::compat::deprecated::{QuorumError, QuorumPlan};
 
 /// Stored among a layout's members, so that the leader mode rejects this data.
 const MARK: &str = "style=quorum";
@@ -63,8 +59,8 @@ impl QuorumMember {
 
     /// The owners of a key.
     #[must_use]
-    pub fn owners_of(&self, key: &PrimaryKey) -> &[String] {
-        self.store.lent.lend(&self.node.cluster.owners_of(key.partition_hash()))
+    pub fn owners_of(&self, key: &PrimaryKey) -> Vec<String> {
+        self.node.cluster.owners_of(key.partition_hash())
     }
 
     fn start_background(&self, reconciler: Reconciler) {
@@ -92,17 +88,8 @@ impl Member for QuorumMember {
     type Options = Options;
 
     async fn start(plan: Plan<Options>, world: World) -> Result<Self, MemberError> {
-        Self::start_in(plan, Deployment::default(), world).await
-    }
-
-    async fn start_in(
-        plan: Plan<Options>,
-        deployment: Deployment,
-        world: World,
-    ) -> Result<Self, MemberError> {
         let options = plan.options;
-        let mut foundation =
-            Foundation::lay(&plan, &deployment, options.partitions, Some(MARK), &world).await?;
+        let mut foundation = Foundation::lay(&plan, options.partitions, Some(MARK), &world).await?;
         if let Some(nonce) = foundation.nonce {
             foundation.connector.identity.node = format!("{}#{}", plan.name, nonce as u32);
         }
@@ -113,14 +100,14 @@ impl Member for QuorumMember {
         let replica = Replica::open(&plan.name, rules, ring.clone(), engine, world.clone()).await?;
         // Reserves epochs, so that the first writes need not wait for that.
         replica.draw_epoch()?.1.wait().await?;
-        // The earliest releases stored tables, but no roster.
+        // Stored data may have tables, but no roster.
         let is_empty =
             !Stored::exists(&foundation.engine)? && replica.tables(|tables| tables.entries().count() == 0);
         if is_empty && foundation.nonce.is_none() {
             // This founder may have voted with a disk that it has lost. A node that joins has a new id.
             replica.set_abstains(true).await?;
         }
-        let stored = Stored::open(&foundation, &deployment, (&ring, options.n as usize), &world).await?;
+        let stored = Stored::open(&foundation, &plan.place, (&ring, options.n as usize), &world).await?;
         let peers = Arc::new(Peers::new(foundation.connector.clone()));
         let membership = watch(&options, &world, &stored, &peers, &foundation);
 
@@ -138,13 +125,9 @@ impl Member for QuorumMember {
             join(topology.announce(), node.exchange_tables_with_all()).await;
         }
 
-        let store = Arc::new(QuorumStore { node: node.clone(), lent: Default::default() });
+        let store = Arc::new(QuorumStore { node: node.clone() });
         let member = Self { store, node: node.clone(), foundation };
-        member.start_background(Reconciler {
-            node,
-            topology,
-            replace_after: deployment.placement.replace_after,
-        });
+        member.start_background(Reconciler { node, topology, replace_after: options.replace_after });
         Ok(member)
     }
 

@@ -6,7 +6,7 @@
 //!
 //! Equal trees cover equal states, except with probability 2^-64. A tree must never depend on the order of changes.
 
-use super::version::Hasher;
+use crate::hash::Hasher;
 
 /// How many children a node has: leaves of an inner node, inner nodes of the root.
 pub const FAN_OUT: usize = 32;

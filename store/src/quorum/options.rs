@@ -39,6 +39,8 @@ pub struct Options {
     pub suspect_for: Duration,
     /// How often a node looks for tombstones that nobody needs any more.
     pub tombstones_every: Duration,
+    /// How long a node may be down before other nodes take over its replicas.
+    pub replace_after: Duration,
 }
 
 impl Options {

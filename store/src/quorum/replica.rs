@@ -34,9 +34,10 @@ use super::catalogue::{Catalogue, Merged, TableEntry, TableId};
 use super::hints::{HINTS, HintKey, Key};
 use super::paxos::Acceptor;
 use super::ring::Ring;
-use super::version::{Actor, Context, Hasher, Resolve, Rules, State, Version, Write, take_batch};
+use super::version::{Actor, Context, Resolve, Rules, State, Version, Write, take_batch};
 use crate::bugs::Bug;
 use crate::engine::{Engine, GroupId, GroupRows, GroupWal};
+use crate::hash::Hasher;
 use crate::item::Item;
 use crate::world::World;
 

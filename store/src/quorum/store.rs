@@ -15,7 +15,6 @@ use super::requests::extension::extension;
 use super::ring::partition_name;
 use crate::api::backend::{Ask, Got, Page, QueryRange, ScanRange, TableDescription, TableStatus, Written};
 use crate::api::{Backend, BackendError, Consistency};
-use crate::compat::LentOwners;
 use crate::item::definition::TableDefinition;
 use crate::item::{Extras, PrimaryKey, TableSchema};
 use crate::mutation::Mutation;
@@ -23,7 +22,6 @@ use crate::mutation::Mutation;
 /// The API backend of one quorum-mode node.
 pub struct QuorumStore {
     pub(crate) node: Arc<QuorumNode>,
-    pub(crate) lent: LentOwners,
 }
 
 fn describe(entry: &TableEntry, status: TableStatus) -> TableDescription {

@@ -31,6 +31,7 @@ pub use super::options::Resolve;
 
 use crate::api::backend::Timestamp;
 use crate::bugs::{Bug, Bugs};
+use crate::hash::Hasher;
 use crate::item::Item;
 use crate::item::size::item_size;
 
@@ -134,11 +135,11 @@ impl State {
     pub fn digest(&self) -> u64 {
         let mut hasher = Hasher::default();
         for (actor, counter) in self.clock.iter() {
-            hasher.event(actor, counter);
+            hash_event(&mut hasher, actor, counter);
         }
         hasher.bytes(b"|");
         for version in &self.versions {
-            hasher.event(&version.dot.actor, version.dot.counter);
+            hash_event(&mut hasher, &version.dot.actor, version.dot.counter);
         }
         hasher.finish()
     }
@@ -233,34 +234,9 @@ impl Rules {
     }
 }
 
-/// FNV-1a with MurmurHash3's 64-bit finaliser.
-#[derive(Debug)]
-pub(crate) struct Hasher(u64);
-
-impl Default for Hasher {
-    fn default() -> Self {
-        Self(0xcbf2_9ce4_8422_2325)
-    }
-}
-
-impl Hasher {
-    pub(crate) fn bytes(&mut self, bytes: &[u8]) {
-        for byte in bytes {
-            self.0 = (self.0 ^ u64::from(*byte)).wrapping_mul(0x0000_0100_0000_01b3);
-        }
-    }
-
-    fn event(&mut self, actor: &Actor, counter: u64) {
-        self.bytes(actor.node.as_bytes());
-        self.bytes(b"/");
-        self.bytes(&actor.epoch.to_le_bytes());
-        self.bytes(&counter.to_le_bytes());
-    }
-
-    pub(crate) fn finish(&self) -> u64 {
-        let mut hash = self.0;
-        hash = (hash ^ (hash >> 33)).wrapping_mul(0xff51_afd7_ed55_8ccd);
-        hash = (hash ^ (hash >> 33)).wrapping_mul(0xc4ce_b9fe_1a85_ec53);
-        hash ^ (hash >> 33)
-    }
+fn hash_event(hasher: &mut Hasher, actor: &Actor, counter: u64) {
+    hasher.bytes(actor.node.as_bytes());
+    hasher.bytes(b"/");
+    hasher.bytes(&actor.epoch.to_le_bytes());
+    hasher.bytes(&counter.to_le_bytes());
 }

@@ -4,6 +4,9 @@
 //! another. The generator is ChaCha8, whose stream number is a hash (FNV-1a, 64 bit) of the node's
 //! and the stream's names.
 
+use std::hash::Hasher as _;
+
+use fnv::FnvHasher;
 use rand::SeedableRng;
 use rand::rngs::ChaCha8Rng;
 
@@ -23,14 +26,11 @@ impl Rng {
     /// The stream `name` from its beginning. The same seed, node and name give the same draws.
     pub fn stream(&self, name: &str) -> ChaCha8Rng {
         let mut rng = ChaCha8Rng::seed_from_u64(self.seed);
-        rng.set_stream(fnv1a(&[self.node.as_bytes(), b"/", name.as_bytes()]));
+        let mut hasher = FnvHasher::default();
+        hasher.write(format!("{}/{name}", self.node).as_bytes());
+        rng.set_stream(hasher.finish());
         rng
     }
-}
-
-fn fnv1a(parts: &[&[u8]]) -> u64 {
-    let step = |hash: u64, byte: &u8| (hash ^ u64::from(*byte)).wrapping_mul(0x0000_0100_0000_01b3);
-    parts.iter().flat_map(|part| part.iter()).fold(0xcbf2_9ce4_8422_2325, step)
 }
 
 #[cfg(test)]

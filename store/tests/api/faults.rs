@@ -99,22 +99,3 @@ async fn stopping_closes_idle_connections_and_ends_the_server() {
     closed.await.unwrap().unwrap();
     assert!(TcpStream::connect(server.address).await.is_err());
 }
-
-#[test]
-fn the_released_error_type_keeps_its_wire_form() {
-    use growler_store::api::error::{ApiError, Exception};
-    use growler_store::mutation::Throttled;
-
-    let throttled = Throttled { table: "things".into(), index: None, reads: true };
-    let error = ApiError::from(BackendError::Throttled(throttled));
-    assert_eq!(error.exception, Exception::ProvisionedThroughputExceeded);
-    let sent = serde_json::to_value(&error).unwrap();
-    assert_eq!(sent["ThrottlingReasons"][0]["reason"], "TableReadProvisionedThroughputExceeded");
-    let sent =
-        serde_json::to_value(ApiError::cancelled(vec![None, Some(ApiError::validation("no"))])).unwrap();
-    assert_eq!(sent["__type"], Exception::TransactionCanceled.type_name());
-    assert_eq!(
-        sent["CancellationReasons"],
-        json!([{"Code": "None"}, {"Code": "ValidationError", "Message": "no"}])
-    );
-}

@@ -11,20 +11,19 @@ use growler_store::bugs::{Bug, Bugs};
 use growler_store::item::{Billing, TableSchema};
 use growler_store::leader::options::Options;
 use growler_store::mutation::{Action, Mutation};
-use growler_store::node::{Style, deployment};
 use growler_store::world::Clock;
 use serde_json::{Value, json};
 
 use crate::clusters::cluster::client::Client;
-use crate::clusters::cluster::leader::{LeaderCluster, defaults};
+use crate::clusters::cluster::leader::{LeaderCluster, configured, defaults};
 use crate::clusters::cluster::{item, primary, things};
 
 const ENFORCED: (&str, &str) = ("capacity", "table");
 const SHORT_BURST: (&str, &str) = ("burst-window", "2s");
 
 async fn start_with(options: Options, settings: &[(&str, &str)], bugs: Bugs) -> LeaderCluster {
-    let given = settings.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect();
-    LeaderCluster::deployed(3, options, deployment(Style::Leader, &given).unwrap(), bugs).await
+    let throughput = configured(settings).unwrap().throughput;
+    LeaderCluster::with_bugs(Options { throughput, ..options }, bugs).await
 }
 
 /// A cluster with the unlimited table `things`, and `limited` with so many units.
@@ -41,7 +40,7 @@ async fn write(cluster: &LeaderCluster, node: &str, table: &str, key: &str) -> b
     let mutation = Mutation { table: table.to_owned(), key: primary(key), action, condition: None };
     match cluster.node(node).write(mutation, &Ask::default()).await {
         Ok(written) => written.reply.is_ok(),
-        Err(BackendError::Throttled(_)) => false,
+        Err(BackendError::Throttled(..)) => false,
         Err(error) => panic!("{error}"),
     }
 }
@@ -135,8 +134,7 @@ async fn auto_scaling_follows_the_load_within_bounds_and_settles() {
     }
     steps.dedup();
     assert_eq!(steps, [50, 40, 32, 25, 20, 16, 12, 9, 8]);
-    let alone = [(String::from("auto-scaling"), String::from("on"))].into();
-    assert!(deployment(Style::Leader, &alone).is_err(), "it needs capacity=table");
+    assert!(configured(&[("auto-scaling", "on")]).is_err(), "it needs capacity=table");
 }
 
 /// The goodput of a table that offers 20 writes a second, beside one at ten times its capacity.
@@ -207,7 +205,7 @@ async fn stale_waiters_are_shed_and_abandoned_slots_are_freed() {
     let others = async {
         let begin = cluster.simulation.time.now();
         assert!(get("things", Consistency::Eventual).await.is_ok(), "a slot is kept for other tables");
-        assert!(matches!(get("limited", Consistency::Eventual).await, Err(BackendError::Throttled(_))));
+        assert!(matches!(get("limited", Consistency::Eventual).await, Err(BackendError::Throttled(..))));
         assert!(cluster.simulation.time.now() - begin < Duration::from_millis(200));
     };
     tokio::select! {
@@ -280,7 +278,7 @@ async fn a_starved_index_rejects_writes_batches_and_transactions_without_effect(
     let check =
         Mutation { table: "capped".into(), key: primary("a"), action: Action::Check, condition: None };
     let direct = cluster.node("n1").write(check, &Ask::default()).await;
-    assert!(matches!(&direct, Err(BackendError::Throttled(what)) if what.table == "capped"), "{direct:?}");
+    assert!(matches!(&direct, Err(BackendError::Throttled(_, what)) if what.table == "capped"), "{direct:?}");
     let requests = |key: &str| json!([{"PutRequest": {"Item": item(key)}}]);
     let batch = json!({"RequestItems": {"things": requests("b"), "capped": requests("a")}});
     assert_eq!(

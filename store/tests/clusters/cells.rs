@@ -7,8 +7,9 @@ use std::time::Duration;
 use futures_util::future::join;
 use growler_store::api::Bounds;
 use growler_store::bugs::{Bug, Bugs};
-use growler_store::deployment::{Deployment, cell_of_table};
+use growler_store::cells::cell_of_table;
 use growler_store::leader::member::LeaderMember;
+use growler_store::member::Place;
 use growler_store::member::{Member, MemberError, Plan};
 use growler_store::node::{Clients, Node};
 use growler_store::peer::Secret;
@@ -29,16 +30,16 @@ async fn node<M: Member>(
     cells: &[(&str, &str)],
     (options, bugs): (M::Options, Bugs),
 ) -> Result<Node<M>, MemberError> {
-    let mut deployment = Deployment::default();
     let cells: BTreeMap<_, _> =
         cells.iter().map(|(node, cell)| (node.to_string(), cell.to_string())).collect();
     let members = cells.keys().filter(|node| node[..1] == name[..1]).cloned().collect();
-    deployment.set_cells(cells);
+    let place = Place { cells, ..Place::default() };
     let secret = SECRET.clone();
-    let plan = Plan { name: name.to_owned(), members, peer_listen: name.to_owned(), secret, options, bugs };
+    let plan =
+        Plan { name: name.to_owned(), members, peer_listen: name.to_owned(), secret, options, bugs, place };
     let clients =
         Clients { listen: clients_of(name), bounds: Bounds { connections: 32, ..Bounds::default() } };
-    Node::start_in(plan, deployment, clients, simulation.world(name, simulation.time.clone(), disk)).await
+    Node::start(plan, clients, simulation.world(name, simulation.time.clone(), disk)).await
 }
 
 fn table_in(cell: &str) -> String {

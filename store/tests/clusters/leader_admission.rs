@@ -91,7 +91,7 @@ async fn eventual_reads_and_transactions_pay_too() {
     for _ in 0..20 {
         last = get(node, "k", Consistency::Eventual).await;
     }
-    assert!(matches!(last, Err(BackendError::Throttled(what)) if what.reads));
+    assert!(matches!(last, Err(BackendError::Throttled(_, what)) if what.reads));
     let transaction = Transaction {
         mutations: vec![mutation("k", Action::Delete), mutation("l", Action::Delete)],
         token: None,

@@ -253,7 +253,7 @@ async fn records_stay_for_a_day_that_the_leaders_saw_pass() {
     // A wall clock that jumps ahead makes nothing older.
     cluster.jump("n1", Duration::from_secs(10 * 24 * 3600), false);
     let age = async |hours: u64| {
-        for group in &cluster.member("n1").groups()[1..] {
+        for group in &cluster.member("n1").replicas()[1..] {
             group.propose(Command::Age { by_ms: hours * 3_600_000 }).await.unwrap();
         }
         cluster.sleep(Duration::from_secs(2)).await;

@@ -62,7 +62,7 @@ async fn a_multi_attribute_index_is_backfilled_and_survives_a_restart() {
     shows(&cluster, "Query", &query, &["a", "b", "d"]).await;
 }
 
-/// Release b6563cb backfilled oversized keys, so stored indexes may have such entries.
+/// An index in data of format 3 may have entries with oversized keys.
 #[test]
 fn an_oversized_entry_is_removed_with_its_item() {
     let (schema, index) = (followed(), index("late", "v", None, Projected::Keys));

@@ -11,21 +11,19 @@ use growler_store::bugs::{Bug, Bugs};
 use growler_store::leader::group::Role;
 use growler_store::leader::options::Options;
 use growler_store::leader::wire::partition_name;
-use growler_store::node::{Style, deployment};
+use growler_store::member::Place;
 
 use self::load::Load;
-use crate::clusters::cluster::leader::{LeaderCluster, defaults, put};
+use crate::clusters::cluster::leader::{LeaderCluster, configured, put};
 
 const NOTHING: [String; 0] = [];
 const SECOND: Duration = Duration::from_secs(1);
 
 /// Node `nK` is in zone `(K - 1) % 3`. Logs are short, so that most moves need a snapshot.
 async fn begin(nodes: usize, partitions: u32, settings: &[(&str, &str)], bugs: Bugs) -> LeaderCluster {
-    let settings = settings.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect();
-    let mut deployment = deployment(Style::Leader, &settings).unwrap();
-    deployment.zones = (0..9).map(|n| (format!("n{}", n + 1), format!("z{}", n % 3))).collect();
-    let options = Options { partitions, snapshot_entries: 40, ..defaults() };
-    LeaderCluster::deployed(nodes, options, deployment, bugs).await
+    let zones = (0..9).map(|n| (format!("n{}", n + 1), format!("z{}", n % 3))).collect();
+    let options = Options { partitions, snapshot_entries: 40, ..configured(settings).unwrap() };
+    LeaderCluster::placed(nodes, options, Place { zones, ..Place::default() }, bugs).await
 }
 
 async fn map(cluster: &LeaderCluster, via: &str) -> ClusterView {

@@ -11,20 +11,17 @@ use growler_store::bugs::{Bug, Bugs};
 use growler_store::item::{Extras, Index, Projected, TableSchema};
 use growler_store::leader::options::Options;
 use growler_store::mutation::{Action, Mutation};
-use growler_store::node::{Style, deployment};
 use serde_json::json;
 
 use crate::clusters::cluster::client::Client;
 use crate::clusters::cluster::followed::{FOLLOWED, followed, followed_item, index};
-use crate::clusters::cluster::leader::{LeaderCluster, defaults, put};
+use crate::clusters::cluster::leader::{LeaderCluster, configured, put};
 use crate::clusters::cluster::{item, primary, things, value_of};
 
 const MS: Duration = Duration::from_millis(1);
 
 async fn start(settings: &[(&str, &str)], bugs: Bugs) -> LeaderCluster {
-    let settings = settings.iter().map(|(name, value)| (name.to_string(), value.to_string())).collect();
-    let options = Options { partitions: 2, ..defaults() };
-    LeaderCluster::deployed(3, options, deployment(Style::Leader, &settings).unwrap(), bugs).await
+    LeaderCluster::with_bugs(Options { partitions: 2, ..configured(settings).unwrap() }, bugs).await
 }
 
 async fn split(cluster: &LeaderCluster, partition: &str) {

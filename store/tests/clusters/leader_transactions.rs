@@ -12,6 +12,7 @@ use growler_store::expression::{Condition, Path};
 use growler_store::leader::command::{Command, Reply};
 use growler_store::leader::group::Role;
 use growler_store::leader::options::{Options, Timing};
+use growler_store::leader::protocol::operation::Outcome;
 use growler_store::leader::transaction::{Part, Prepared, Step};
 use growler_store::mutation::{Action, Mutation, MutationRefused};
 
@@ -181,7 +182,10 @@ impl Abandoned {
 
     async fn propose(&self, cluster: &LeaderCluster, group: u32, command: Command) -> Reply {
         let leader = cluster.leader(group).await;
-        cluster.member(&leader).groups()[group as usize].propose(command).await.unwrap()
+        match cluster.member(&leader).replicas()[group as usize].propose(command).await.unwrap() {
+            Outcome::Applied(reply) => reply,
+            other => panic!("{other:?}"),
+        }
     }
 
     /// Takes the first steps of the protocol; the last of them are the ends in the two guests.
@@ -232,7 +236,7 @@ async fn whoever_dies_after_whatever_step_a_transaction_ends_in_one_way_everywhe
             for key in &keys {
                 put(cluster.node("n1"), key, 1).await.unwrap();
             }
-            let table = cluster.member("n1").groups()[1].state().tables();
+            let table = cluster.member("n1").replicas()[1].state().entries();
             let abandoned = Abandoned { id: 5, table: *table.keys().next().unwrap(), keys: keys.clone() };
             abandoned.take(&cluster, steps).await;
             // It holds them, and shows what they were.
@@ -273,7 +277,7 @@ async fn whoever_dies_after_whatever_step_a_transaction_ends_in_one_way_everywhe
 async fn a_table_that_goes_takes_its_holds_along() {
     let cluster = LeaderCluster::start(calm()).await;
     let keys = keys(&cluster).await;
-    let table = cluster.member("n1").groups()[1].state().tables();
+    let table = cluster.member("n1").replicas()[1].state().entries();
     let abandoned = Abandoned { id: 5, table: *table.keys().next().unwrap(), keys: keys.clone() };
     abandoned.take(&cluster, 4).await;
     cluster.node("n1").delete_table("things").await.unwrap();
@@ -379,7 +383,7 @@ async fn who_presumes_instead_of_asking_tears_transactions() {
     for (bugs, last) in [(Bugs::NONE, Some(Abandoned::VALUE)), (Bugs::with(Bug::PresumedCancelled), None)] {
         let mut cluster = LeaderCluster::with_bugs(calm(), bugs).await;
         let keys = keys(&cluster).await;
-        let table = cluster.member("n1").groups()[1].state().tables();
+        let table = cluster.member("n1").replicas()[1].state().entries();
         let abandoned = Abandoned { id: 5, table: *table.keys().next().unwrap(), keys: keys.clone() };
         abandoned.take(&cluster, 4).await;
         let leader = cluster.leader(2).await;
@@ -397,7 +401,7 @@ async fn an_item_that_is_only_checked_stays_as_it_is_until_the_end() {
         let cluster = LeaderCluster::with_bugs(calm(), bugs).await;
         let keys = keys(&cluster).await;
         put(cluster.node("n1"), &keys[0], 1).await.unwrap();
-        let table = cluster.member("n1").groups()[1].state().tables();
+        let table = cluster.member("n1").replicas()[1].state().entries();
         let mutation = Mutation {
             table: String::from("things"),
             key: primary(&keys[0]),
@@ -416,8 +420,8 @@ async fn an_item_that_is_only_checked_stays_as_it_is_until_the_end() {
         };
         let leader = cluster.leader(1).await;
         let member = cluster.member(&leader);
-        member.groups()[1].propose(Command::Prepare(Box::new(part))).await.unwrap();
-        assert_eq!(member.groups()[1].status().role, Role::Leader);
+        member.replicas()[1].propose(Command::Prepare(Box::new(part))).await.unwrap();
+        assert_eq!(member.replicas()[1].status().role, Role::Leader);
         let write = Mutation {
             table: String::from("things"),
             key: primary(&keys[0]),

@@ -16,7 +16,7 @@ use growler_store::leader::group::Role;
 use growler_store::leader::member::LeaderMember;
 use growler_store::leader::options::Options;
 use growler_store::leader::transaction::Token;
-use growler_store::member::{Member, Plan};
+use growler_store::member::{Member, Place, Plan};
 use growler_store::mutation::{Action, Mutation};
 use growler_store::peer::Secret;
 use growler_store::world::{Clock, Crash, InlineSpawn, ManualClock, Net, SimDisk};
@@ -114,6 +114,7 @@ async fn a_slow_follower_does_not_retain_the_log_of_its_leader() {
             secret: secret.clone(),
             options: Options { partitions: 1, ..defaults() },
             bugs: Bugs::NONE,
+            place: Place::default(),
         };
         let disk = SimDisk::new();
         let world = simulation.world(name, simulation.time.of_another_node(), disk.clone());
@@ -122,7 +123,7 @@ async fn a_slow_follower_does_not_retain_the_log_of_its_leader() {
     let client = nodes[0].0.backend();
     simulation.eventually("a table", async || client.create_table(things()).await.ok()).await;
     simulation.eventually("a write", async || put(&*client, "mark", 1).await.ok()).await;
-    let leads = |node: &(LeaderMember, SimDisk)| node.0.groups()[1].status().role == Role::Leader;
+    let leads = |node: &(LeaderMember, SimDisk)| node.0.replicas()[1].status().role == Role::Leader;
     let leader = nodes[..2].iter().position(leads).unwrap_or_else(|| panic!("neither n1 nor n2 leads"));
     // Twice, so that the follower falls behind by much more than the limit.
     overwrite(&simulation, &*client).await;
@@ -155,14 +156,14 @@ const BACKLOG: usize = 20_100;
 /// One node with one partition, which it leads.
 async fn single() -> LeaderCluster {
     let cluster = LeaderCluster::alone(Options { partitions: 1, ..defaults() }).await;
-    let lead = async || cluster.member("n1").groups()[1].read_barrier().await.ok();
+    let lead = async || cluster.member("n1").replicas()[1].read_barrier().await.ok();
     cluster.eventually("a leader", lead).await;
     cluster
 }
 
 /// Ages the partition by two days, and returns the bytes of its rows a few seconds later.
 async fn bytes_after_aging(mut cluster: LeaderCluster) -> usize {
-    cluster.member("n1").groups()[1].propose(Command::Age { by_ms: 48 * 3_600_000 }).await.unwrap();
+    cluster.member("n1").replicas()[1].propose(Command::Age { by_ms: 48 * 3_600_000 }).await.unwrap();
     cluster.sleep(Duration::from_secs(3)).await;
     cluster.end("n1").await;
     let engine = recover(cluster.disk("n1"), "n1");
@@ -176,7 +177,7 @@ async fn a_backlog_of_expired_tokens_is_collected_at_once() {
     let claim = |number: usize| {
         Command::Claim(Token { text: format!("t{number}"), fingerprint: 1, keep_ms: 600_000 })
     };
-    let partition = cluster.member("n1").groups()[1].clone();
+    let partition = cluster.member("n1").replicas()[1].clone();
     for first in (0..BACKLOG).step_by(100) {
         let claims = (first..first + 100).map(|number| partition.propose(claim(number)));
         assert!(join_all(claims).await.iter().all(Result::is_ok));

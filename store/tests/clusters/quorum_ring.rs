@@ -9,9 +9,8 @@ use std::time::Duration;
 use growler_store::admin::{AdminRequest, ClusterView};
 use growler_store::api::{Backend, BackendError};
 use growler_store::bugs::{Bug, Bugs};
-use growler_store::deployment::Deployment;
 use growler_store::member::Member;
-use growler_store::node::{Style, deployment};
+use growler_store::member::Place;
 use growler_store::quorum::options::{Options, Quorum};
 use growler_store::quorum::ring::Ring;
 use growler_store::world::Clock;
@@ -27,8 +26,8 @@ fn options(quorum: Quorum) -> Options {
     Options { quorum, hints: true, request_timeout: SECOND, gossip_every: SECOND / 10, ..bare() }
 }
 
-fn replacing_after(time: &str) -> Deployment {
-    deployment(Style::Quorum, &BTreeMap::from([(String::from("replace-after"), time.to_owned())])).unwrap()
+fn replacing_soon(options: Options) -> Options {
+    Options { replace_after: SECOND * 2, ..options }
 }
 
 fn key(number: u64) -> String {
@@ -277,8 +276,7 @@ async fn a_node_that_lost_its_disk_is_refilled_and_reuses_no_version() {
 #[ignore = "long"]
 async fn a_node_that_stays_down_is_replaced_and_resurrects_nothing_when_it_returns() {
     for is_given_up in [false, true] {
-        let mut cluster =
-            QuorumCluster::deployed(4, options(Quorum::Sloppy), replacing_after("2s"), Bugs::NONE).await;
+        let mut cluster = QuorumCluster::start(4, replacing_soon(options(Quorum::Sloppy))).await;
         fill(&cluster, 40).await;
         let deleted = cluster.key_owned_by(&["n2", "n3", "n4"]);
         cluster.sleep(SECOND).await;
@@ -333,8 +331,7 @@ async fn a_crashed_node_that_was_removed_for_good_neither_serves_nor_spreads_del
 #[tokio::test]
 #[ignore = "long"]
 async fn a_minority_that_nodes_join_does_not_remove_the_majority() {
-    let mut cluster =
-        QuorumCluster::deployed(3, options(Quorum::Sloppy), replacing_after("2s"), Bugs::NONE).await;
+    let mut cluster = QuorumCluster::start(3, replacing_soon(options(Quorum::Sloppy))).await;
     cluster.part(&["n1", "n2"], &["n3", "n4", "n5"]);
     cluster.join("n4").await;
     cluster.join("n5").await;
@@ -354,8 +351,7 @@ async fn a_minority_that_nodes_join_does_not_remove_the_majority() {
 #[tokio::test]
 #[ignore = "long"]
 async fn of_two_halves_that_nodes_join_only_one_removes_the_other() {
-    let mut cluster =
-        QuorumCluster::deployed(4, options(Quorum::Sloppy), replacing_after("2s"), Bugs::NONE).await;
+    let mut cluster = QuorumCluster::start(4, replacing_soon(options(Quorum::Sloppy))).await;
     cluster.part(&["n1", "n2", "n5"], &["n3", "n4", "n6"]);
     cluster.join("n5").await;
     cluster.join("n6").await;
@@ -368,7 +364,7 @@ async fn of_two_halves_that_nodes_join_only_one_removes_the_other() {
 #[ignore = "long"]
 async fn two_nodes_that_are_cut_off_and_joined_become_one_cluster_again() {
     let options = Options { n: 2, ..options(Quorum::Sloppy) };
-    let mut cluster = QuorumCluster::deployed(2, options, replacing_after("2s"), Bugs::NONE).await;
+    let mut cluster = QuorumCluster::start(2, replacing_soon(options)).await;
     cluster.part(&["n1", "n3"], &["n2", "n4"]);
     cluster.join("n3").await;
     cluster.join("n4").await;
@@ -390,7 +386,7 @@ async fn two_nodes_that_are_cut_off_and_joined_become_one_cluster_again() {
 #[ignore = "long"]
 async fn the_first_of_two_nodes_is_replaced_when_it_is_removed_by_name() {
     let options = Options { n: 2, ..options(Quorum::Sloppy) };
-    let mut cluster = QuorumCluster::deployed(2, options, replacing_after("2s"), Bugs::NONE).await;
+    let mut cluster = QuorumCluster::start(2, replacing_soon(options)).await;
     fill(&cluster, 20).await;
     cluster.kill("n1");
     cluster.join("n3").await;
@@ -402,8 +398,7 @@ async fn the_first_of_two_nodes_is_replaced_when_it_is_removed_by_name() {
 
 #[tokio::test]
 async fn a_joining_node_denies_no_table_before_it_has_the_catalogue() {
-    let mut cluster =
-        QuorumCluster::deployed(3, options(Quorum::Sloppy), Deployment::default(), Bugs::NONE).await;
+    let mut cluster = QuorumCluster::start(3, options(Quorum::Sloppy)).await;
     // It is admitted, but its requests for the catalogue time out.
     cluster.options.request_timeout = Duration::ZERO;
     cluster.join("n4").await;
@@ -420,8 +415,7 @@ async fn a_joining_node_denies_no_table_before_it_has_the_catalogue() {
 #[tokio::test]
 #[ignore = "long"]
 async fn writes_to_a_minority_with_a_stale_ring_survive_its_removal() {
-    let cluster =
-        QuorumCluster::deployed(5, options(Quorum::Sloppy), replacing_after("2s"), Bugs::NONE).await;
+    let cluster = QuorumCluster::start(5, replacing_soon(options(Quorum::Sloppy))).await;
     cluster.isolate(&["n4", "n5"]);
     settled(&cluster, &["n1", "n2", "n3"]).await;
     for number in 0..20 {
@@ -437,12 +431,11 @@ async fn writes_to_a_minority_with_a_stale_ring_survive_its_removal() {
 #[tokio::test]
 #[ignore = "long"]
 async fn replicas_are_in_different_zones_and_outlive_the_loss_of_one() {
-    let mut deployment = Deployment::default();
     let zones = ["a", "a", "b", "b", "c", "c"];
-    deployment.zones =
+    let zones: BTreeMap<_, _> =
         (1..).zip(zones).map(|(number, zone)| (format!("n{number}"), zone.to_owned())).collect();
-    let zones = deployment.zones.clone();
-    let mut cluster = QuorumCluster::deployed(5, options(Quorum::Strict), deployment, Bugs::NONE).await;
+    let place = Place { zones: zones.clone(), ..Place::default() };
+    let mut cluster = QuorumCluster::placed(5, options(Quorum::Strict), place, Bugs::NONE).await;
     fill(&cluster, 50).await;
     cluster.join("n6").await;
     for partition in settled(&cluster, &["n1", "n2", "n3", "n4", "n5", "n6"]).await.partitions {

@@ -1,6 +1,6 @@
 //! Pins the bytes of the openraft types that are in stored logs, positions and snapshots.
 //!
-//! openraft promises no stable encoding. If an upgrade fails these tests, released data would no longer open: store types of
+//! openraft promises no stable encoding. If an upgrade fails these tests, stored data would no longer open: store types of
 //! our own that keep these bytes. All numbers in a sample differ, so that reordered fields show.
 
 use std::collections::BTreeSet;

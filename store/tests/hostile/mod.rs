@@ -89,6 +89,8 @@ impl Cluster {
                 client_listen: *client,
                 peer_listen: peers[name],
                 peers: peers.iter().filter(|(peer, _)| *peer != name).map(|(n, a)| (n.clone(), *a)).collect(),
+                addresses: BTreeMap::new(),
+                place: Default::default(),
                 secret: secret.clone(),
                 settings: BTreeMap::new(),
                 clock_page: None,

@@ -13,8 +13,10 @@ use std::time::Duration;
 use bytes::Bytes;
 use growler_store::bugs::Bugs;
 use growler_store::item::{AttributeValue, Item, KeyValue, PrimaryKey};
+use growler_store::leader::cluster_message::Message;
 use growler_store::leader::command::Command;
-use growler_store::leader::wire::{Operation, RangeRead, Request as ToLeader};
+use growler_store::leader::protocol::operation::Operation;
+use growler_store::leader::protocol::wire::{RangeRead, Request as ToLeader};
 use growler_store::mutation::{Action, Mutation};
 use growler_store::node::Style;
 use growler_store::peer::{Identity, Lane, Link, Secret};
@@ -102,14 +104,19 @@ fn item() -> Item {
 
 /// A request that ends in what may be changed.
 fn changed_in<T: Serialize>(request: &T, last: &impl Serialize) -> Good {
-    let bytes = postcard::to_stdvec(request).unwrap();
+    ending_in(postcard::to_stdvec(request).unwrap(), last)
+}
+
+/// The same for a request that is already encoded.
+fn ending_in(bytes: Vec<u8>, last: &impl Serialize) -> Good {
     let fixed = bytes.len() - postcard::to_stdvec(last).unwrap().len();
     (bytes, fixed)
 }
 
 fn to_leaders() -> Vec<Good> {
     let key = PrimaryKey { hash: KeyValue::S(String::from("a")), range: None };
-    let forward = |operation| ToLeader::Forward { group: 1, within_ms: 100, operation };
+    let forward =
+        |operation| Message::Forward { group: 1, within_ms: 100, operation }.encode().unwrap().to_vec();
     let mut good = Vec::new();
     // The numbers of tables are places in a log: one of these is the table that there was before.
     for table in 1..6 {
@@ -120,12 +127,13 @@ fn to_leaders() -> Vec<Good> {
             condition: None,
         };
         let write = Command::Write { table, mutation: Box::new(mutation.clone()), at_ms: 0 };
-        good.push(changed_in(&forward(Operation::Propose(write)), &mutation));
-        good.push(changed_in(&forward(Operation::Get { table, key: key.clone() }), &key));
+        good.push(ending_in(forward(Operation::Propose(write)), &mutation));
+        good.push(ending_in(forward(Operation::Get { table, key: key.clone() }), &key));
         let (low, high) = (Bound::Included(vec![0]), Bound::Unbounded);
         let (index, whole, max_items, max_bytes) = (None, false, 9, 999);
         let range = RangeRead { table, index, whole, low, high, forward: true, max_items, max_bytes };
-        good.push(changed_in(&forward(Operation::Range(range.clone())), &range));
+        let read = Operation::Range { read: range.clone(), is_synchronized: false };
+        good.push(ending_in(forward(read), &(range, false)));
     }
     let piece =
         ToLeader::SnapshotPiece { group: 1, transfer: 1, piece: 0, bytes: Bytes::from_static(b"abc") };

@@ -9,8 +9,8 @@ use anyhow::{Context, anyhow, ensure};
 use clap::Args;
 use growler_checker::collections::collect_tree::CollectTree;
 use growler_results::verdict::Verdict;
-use growler_store::deployment::Deployment;
-use growler_store::node::{NodeConfig, Style, deployment, run_in};
+use growler_store::member::Place;
+use growler_store::node::{NodeConfig, Style, run};
 use growler_store::peer::Secret;
 use growler_store::world::HostDisk;
 use tokio::runtime::{Builder, Runtime};
@@ -120,7 +120,7 @@ impl NodeCommand {
         result
     }
 
-    fn deployment(&self) -> Result<Deployment, CommandError> {
+    fn place(&self) -> Result<Place, CommandError> {
         let advertised = self.advertise.unwrap_or(self.listen);
         let is_reachable = !advertised.ip().is_unspecified() && advertised.port() != 0;
         if self.join && !is_reachable {
@@ -128,15 +128,14 @@ impl NodeCommand {
                 .usage();
         }
         self.check_regions().usage()?;
-        let mut deployment =
-            deployment(self.style, &self.set.iter().cloned().collect_tree()).environment()?;
-        deployment.join = self.join;
-        deployment.address = is_reachable.then(|| advertised.to_string());
-        deployment.zones = self.zone.iter().cloned().collect_tree();
-        deployment.addresses =
-            self.address.iter().map(|(name, to)| (name.clone(), to.to_string())).collect_tree();
-        deployment.set_cells(self.cell.iter().cloned().collect_tree());
-        deployment.set_regions(self.region.iter().cloned().collect_tree());
+        let mut place = Place {
+            join: self.join,
+            address: is_reachable.then(|| advertised.to_string()),
+            zones: self.zone.iter().cloned().collect_tree(),
+            cells: self.cell.iter().cloned().collect_tree(),
+            regions: self.region.iter().cloned().collect_tree(),
+            archive: None,
+        };
         if let Some(archive) = &self.archive {
             let directory =
                 self.region_of(&self.name).map_or_else(|| archive.clone(), |region| archive.join(region));
@@ -144,9 +143,9 @@ impl NodeCommand {
                 .with_context(|| format!("cannot open the archive {}", directory.display()));
             let disk = disk.environment()?;
             // Skip fsync, as for the node's own data: a test only kills processes, and what is written survives that.
-            deployment.archive = Some(Arc::new(if self.volatile_disk { disk.without_fsync() } else { disk }));
+            place.archive = Some(Arc::new(if self.volatile_disk { disk.without_fsync() } else { disk }));
         }
-        Ok(deployment)
+        Ok(place)
     }
 
     fn region_of(&self, node: &str) -> Option<&str> {
@@ -192,7 +191,7 @@ impl NodeCommand {
     }
 
     async fn serve(self) -> Result<Verdict, CommandError> {
-        let deployment = self.deployment()?;
+        let place = self.place()?;
         let interrupt = Interrupt::install().environment()?;
         let file = self.secret.map_or_else(secret::default_file, Ok).environment()?;
         let secret = Secret::read(&file).environment()?;
@@ -203,6 +202,8 @@ impl NodeCommand {
             client_listen: self.client,
             peer_listen: self.listen,
             peers: self.peer.into_iter().collect_tree(),
+            addresses: self.address.into_iter().map(|(name, to)| (name, to.to_string())).collect_tree(),
+            place,
             secret,
             settings: self.set.into_iter().collect_tree(),
             clock_page: self.clock_page,
@@ -210,7 +211,7 @@ impl NodeCommand {
             bugs: self.bug,
             seed: self.seed,
         };
-        run_in(config, deployment, async move { interrupt.wait().await }).await.environment()?;
+        run(config, async move { interrupt.wait().await }).await.environment()?;
         Ok(Verdict::Pass)
     }
 }

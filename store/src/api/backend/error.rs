@@ -3,6 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use crate::api::exception::Exception;
+use crate::item::schema_encoding::DamagedSettings;
 use crate::mutation::Throttled;
 
 /// Why a backend's operation failed.
@@ -15,8 +16,8 @@ pub enum BackendError {
     #[error("Table already exists: {0}")]
     TableInUse(String),
     /// It was throttled, and not applied. HTTP 400.
-    #[error(transparent)]
-    Throttled(#[from] Throttled),
+    #[error("{1}")]
+    Throttled(Limit, Throttled),
     /// It definitely was not and will not be applied. HTTP 503.
     #[error("the store cannot serve this now: {0}")]
     Unavailable(String),
@@ -38,6 +39,22 @@ pub enum BackendError {
     /// The table is not there yet, so it cannot be deleted.
     #[error("Attempt to change a resource which is still in use: Table is being created: {0}")]
     TableBeingCreated(String),
+    /// The request did not happen, and the client gets this exception and message.
+    #[error("{1}")]
+    Rejected(Exception, String),
+}
+
+impl From<Throttled> for BackendError {
+    fn from(what: Throttled) -> Self {
+        Self::Throttled(Limit::Provisioned, what)
+    }
+}
+
+/// It may be found after a change, so it must not look like a rejection.
+impl From<DamagedSettings> for BackendError {
+    fn from(error: DamagedSettings) -> Self {
+        Self::Unknown(error.to_string())
+    }
 }
 
 impl BackendError {
@@ -49,22 +66,9 @@ impl BackendError {
     }
 }
 
-/// The error of an operation on items, backups or replicas.
-#[derive(Debug, thiserror::Error)]
-pub(crate) enum StoreError {
-    #[error(transparent)]
-    Backend(#[from] BackendError),
-    /// The request met a limit, and did not happen.
-    #[error("{1}")]
-    Throttled(Limit, Throttled),
-    /// The request did not happen, and the client gets this exception and message.
-    #[error("{1}")]
-    Rejected(Exception, String),
-}
-
 /// Why a request was throttled.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Limit {
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Limit {
     /// `ProvisionedThroughput`, or the setting `capacity=N`.
     Provisioned,
     /// `OnDemandThroughput`.
@@ -74,7 +78,7 @@ pub(crate) enum Limit {
 }
 
 impl Exception {
-    pub(crate) fn error(self, message: impl Into<String>) -> StoreError {
-        StoreError::Rejected(self, message.into())
+    pub(crate) fn error(self, message: impl Into<String>) -> BackendError {
+        BackendError::Rejected(self, message.into())
     }
 }

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use crate::api::api_error::ApiError;
-use crate::api::backend::{Ask, Backend, SiblingVersion, Written, call_items};
+use crate::api::backend::{Ask, Backend, SiblingVersion, Written};
 use crate::api::extension::ExtensionHeaders;
 use crate::api::request::constraint::Constraints;
 use crate::api::request::item_write::Draft;
@@ -182,8 +182,10 @@ pub(crate) async fn get_item(
     check_scalars(&schema, projection.iter().flat_map(|projection| &projection.0))?;
     let key = schema.key_of_map(&key)?;
     let consistency = consistency(request.consistent_read);
-    let got = call_items!(backend.get(&schema.name, &key, consistency, &ask))
-        .map_err(|error| error.at(backend.partition_of(&schema.name, &key)))?;
+    let got = backend
+        .get(&schema.name, &key, consistency, &ask)
+        .await
+        .map_err(|error| ApiError::from(error).at(backend.partition_of(&schema.name, &key)))?;
     let size = got.item.as_ref().map_or(0, item_size);
     let shown = |item: &Item| projection.as_ref().map_or_else(|| item.clone(), |shown| shown.apply(item));
     let item = match projection {
@@ -210,7 +212,7 @@ pub(crate) async fn decide(
     ask: &Ask,
 ) -> Result<Written, ApiError> {
     let partition = backend.partition_of(&mutation.table, &mutation.key);
-    call_items!(backend.write(mutation, ask)).map_err(|error| error.at(partition))
+    backend.write(mutation, ask).await.map_err(|error| ApiError::from(error).at(partition))
 }
 
 impl WriteRequest {

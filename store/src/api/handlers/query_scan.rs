@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 
 use self::index::{IndexReader, key_after};
 use crate::api::api_error::ApiError;
-use crate::api::backend::{Backend, Consistency, Page, QueryRange, ScanRange, call_items};
+use crate::api::backend::{Backend, Consistency, Page, QueryRange, ScanRange};
 use crate::api::request::constraint::Constraints;
 use crate::api::request::legacy::{self, Comparisons};
 use crate::api::request::parameters::{ParameterSet, check_scalars, consistency, schema};
@@ -169,7 +169,8 @@ impl PageRequest {
         };
         let partition =
             backend.partition_of(&range.table, &PrimaryKey { hash: range.hash.clone(), range: None });
-        let mut page = call_items!(backend.query(range, consistency)).map_err(|error| error.at(partition))?;
+        let mut page =
+            backend.query(range, consistency).await.map_err(|error| ApiError::from(error).at(partition))?;
         // Without a sort key there is at most one item, and so no next page.
         page.more = schema.range.is_some() && self.has_more(&page);
         PageResult::new(self, page, schema, shape, consistency)
@@ -192,7 +193,7 @@ impl PageRequest {
         let consistency = consistency(self.consistent_read);
         let (table, max_items) = (schema.name.clone(), self.max_items());
         let range = ScanRange { table, start, segment, max_bytes: MAX_PAGE, max_items };
-        let mut page = call_items!(backend.scan(range, consistency))?;
+        let mut page = backend.scan(range, consistency).await?;
         page.more = self.has_more(&page);
         PageResult::new(self, page, schema, shape, consistency)
     }
@@ -348,7 +349,7 @@ impl PageRequest {
 
     /// Planted bug `filter-before-limit`: applies `Limit` to the items that match.
     fn limit_matches(&mut self, backend: &dyn Backend, shape: &PageFilter) {
-        let has_bug = || backend.item_store().is_some_and(|items| items.0.bugs().has(Bug::FilterBeforeLimit));
+        let has_bug = || backend.bugs().has(Bug::FilterBeforeLimit);
         if shape.filter.is_some() && has_bug() {
             self.most_matches = self.limit.take().and_then(|limit| usize::try_from(limit).ok());
         }

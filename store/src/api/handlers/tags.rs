@@ -9,10 +9,10 @@ use crate::api::arn;
 use crate::api::backend::{Backend, BackendError};
 use crate::api::exception::Exception;
 use crate::api::response::reply::{Reply, reply_member};
-use crate::compat::table::is_reserved;
 use crate::compile_time::collect_tree::CollectTree;
 use crate::item::TableSchema;
 use crate::item::definition::TableDefinition;
+use crate::item::schema_encoding::is_reserved;
 
 const MAX_TAGS: usize = 50;
 /// The longest key of a tag, in characters.

@@ -16,9 +16,7 @@ use std::collections::{BTreeMap, HashSet};
 use serde::Serialize;
 
 use crate::api::api_error::ApiError;
-use crate::api::backend::{
-    Backend, Consistency, TableDescription, Together, Transacted, Transaction, call_items,
-};
+use crate::api::backend::{Backend, Consistency, TableDescription, Together, Transacted, Transaction};
 use crate::api::exception::Exception;
 use crate::api::request::constraint::Constraints;
 use crate::api::request::parameters::description;
@@ -163,7 +161,7 @@ async fn write(
     check_size(changes.iter().filter_map(Change::put).map(item_size).sum())?;
     let mutations = changes.iter().map(|change| change.mutation.clone()).collect();
     let (mut used, with_images) = (UsageByTable::new(), matches!(asked, Some("TOTAL" | "INDEXES")));
-    match call_items!(backend.transact(Transaction { mutations, token, with_images }))? {
+    match backend.transact(Transaction { mutations, token, with_images }).await? {
         Transacted::Done(images) => {
             for (change, image) in changes.iter().zip(&images) {
                 let more = Usage::by_write(&change.table.schema, image, change.put());
@@ -197,7 +195,7 @@ async fn write(
 /// Reads items atomically. A conflict cancels the transaction, with a reason for each item.
 async fn read(backend: &dyn Backend, keys: &[(String, PrimaryKey)]) -> Result<Vec<Option<Item>>, ApiError> {
     check_distinct(keys.iter().map(|(table, key)| (table.as_str(), key)))?;
-    match call_items!(backend.get_together(keys))? {
+    match backend.get_together(keys).await? {
         Together::Items(items) => {
             check_size(items.iter().flatten().map(item_size).sum())?;
             Ok(items)

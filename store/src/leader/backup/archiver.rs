@@ -15,7 +15,6 @@ use rand::rngs::ChaCha8Rng;
 
 use super::consistent_cut::{Cutter, Gap, size_of};
 use crate::api::BackendError;
-use crate::api::backend::StoreError;
 use crate::item::archiving::{Archiving, Snapshot};
 use crate::item::definition::TableDefinition;
 use crate::item::size::item_size;
@@ -33,9 +32,6 @@ use crate::leader::route::{Router, unavailable, unreadable};
 use crate::leader::tables::Tables;
 use crate::world::{Seldom, World};
 
-/// How often the log is archived, unless `archive-interval` says otherwise.
-const INTERVAL: Duration = Duration::from_secs(5);
-
 /// The bytes of items in one file of a snapshot, and the least log that causes a new snapshot.
 const PART_BYTES: u64 = 4 << 20;
 
@@ -47,12 +43,6 @@ const RETRY: Duration = Duration::from_millis(400);
 
 /// How often series that belong to no table are checked for expiry.
 const SWEEP: Duration = Duration::from_secs(60);
-
-impl From<ArchiveError> for StoreError {
-    fn from(error: ArchiveError) -> Self {
-        Self::Backend(error.into())
-    }
-}
 
 impl From<ArchiveError> for BackendError {
     fn from(error: ArchiveError) -> Self {
@@ -78,9 +68,9 @@ impl Archiver {
         router: Arc<Router>,
         tables: Arc<Tables>,
         archive: Archive,
-        interval: Option<Duration>,
+        interval: Duration,
     ) -> Self {
-        let (interval, rng) = (interval.unwrap_or(INTERVAL), Mutex::new(world.rng.stream("archive")));
+        let rng = Mutex::new(world.rng.stream("archive"));
         Self { router, tables, archive, interval, rng }
     }
 
@@ -94,8 +84,8 @@ impl Archiver {
         &self,
         entry: &Table,
         (kind, lost_since_ms): (Kind, Option<u64>),
-        add: impl Fn(&mut Archiving, String) -> Result<(), StoreError> + Send + Sync,
-    ) -> Result<(Table, String), StoreError> {
+        add: impl Fn(&mut Archiving, String) -> Result<(), BackendError> + Send + Sync,
+    ) -> Result<(Table, String), BackendError> {
         let now = self.router.wall_ms();
         // The order of names decides which table of a name is the newest, so it must not depend on clocks.
         let last = self.archive.series().await?.last().and_then(|last| beginning_of(last));
@@ -124,8 +114,8 @@ impl Archiver {
         }
         match self.change(entry, |archiving| add(archiving, series.clone())).await {
             Ok(entry) => Ok((entry, series)),
-            Err(error @ StoreError::Backend(BackendError::Unknown(_))) => Err(error),
-            Err(error) => self.archive.remove(&series).await.map_err(StoreError::from).and(Err(error)),
+            Err(error @ BackendError::Unknown(_)) => Err(error),
+            Err(error) => self.archive.remove(&series).await.map_err(BackendError::from).and(Err(error)),
         }
     }
 

@@ -8,7 +8,6 @@ use async_trait::async_trait;
 use super::archiver::{Archiver, HEARTBEAT};
 use super::recovery::{in_gap, not_enabled, not_found};
 use crate::api::BackendError;
-use crate::api::backend::StoreError;
 use crate::api::exception::Exception;
 use crate::api::features::{Backup, BackupType, Backups, Recovery, Source, Target};
 use crate::item::archiving::{Archiving, Restored, Restoring, Selection};
@@ -48,12 +47,12 @@ fn backup_of(manifest: &Manifest) -> Option<Backup> {
     })
 }
 
-fn backup_not_found(id: &str) -> StoreError {
+fn backup_not_found(id: &str) -> BackendError {
     Exception::BackupNotFound.error(format!("Backup not found: {id}"))
 }
 
 impl Archiver {
-    async fn source(&self, table: &str) -> Result<Table, StoreError> {
+    async fn source(&self, table: &str) -> Result<Table, BackendError> {
         match self.tables.find(table).await? {
             None => Err(not_found(table)),
             Some(entry) if entry.serves_items() => Ok(entry),
@@ -61,14 +60,14 @@ impl Archiver {
         }
     }
 
-    async fn find_backup(&self, id: &str) -> Result<(Manifest, Backup), StoreError> {
+    async fn find_backup(&self, id: &str) -> Result<(Manifest, Backup), BackendError> {
         let manifest = if is_series(id) { self.archive.manifest(id).await? } else { None };
         let found = manifest.and_then(|manifest| backup_of(&manifest).map(|backup| (manifest, backup)));
         found.ok_or_else(|| backup_not_found(id))
     }
 
     /// Reads the manifest of a restore's series again, since another request may have deleted it.
-    async fn reread(&self, source: Source<'_>, series: &str) -> Result<Manifest, StoreError> {
+    async fn reread(&self, source: Source<'_>, series: &str) -> Result<Manifest, BackendError> {
         self.archive.manifest(series).await?.ok_or_else(|| match source {
             Source::Backup(id) => backup_not_found(id),
             Source::Table(table, _) => not_enabled(table),
@@ -81,7 +80,7 @@ impl Archiver {
         source: Source<'_>,
         mut table: TableDefinition,
         selection: Selection,
-    ) -> Result<(), StoreError> {
+    ) -> Result<(), BackendError> {
         let _lock = self.archive.lock_restores(&selection.series).await?;
         let manifest = self.reread(source, &selection.series).await?;
         if !manifest.snapshots.contains(&selection.snapshot) {
@@ -110,8 +109,8 @@ impl Archiver {
         &self,
         entry: &Table,
         kind: Kind,
-        add: impl Fn(&mut Archiving, String) -> Result<(), StoreError> + Send + Sync,
-    ) -> Result<Manifest, StoreError> {
+        add: impl Fn(&mut Archiving, String) -> Result<(), BackendError> + Send + Sync,
+    ) -> Result<Manifest, BackendError> {
         let add = |archiving: &mut Archiving, series| match archiving.is_closing {
             true => Err(Exception::TableInUse.error(format!("Table {} is being deleted", entry.schema.name))),
             false => add(archiving, series),
@@ -130,7 +129,7 @@ impl Archiver {
 
 #[async_trait]
 impl Backups for Archiver {
-    async fn create(&self, table: &str, name: String) -> Result<Backup, StoreError> {
+    async fn create(&self, table: &str, name: String) -> Result<Backup, BackendError> {
         let add = |archiving: &mut Archiving, series| {
             if archiving.backups.len() >= MAX_PENDING {
                 let why = format!("{MAX_PENDING} backups of this table are being created");
@@ -143,11 +142,11 @@ impl Backups for Archiver {
         backup_of(&manifest).ok_or_else(|| unavailable("the series is no backup").into())
     }
 
-    async fn describe(&self, id: &str) -> Result<Backup, StoreError> {
+    async fn describe(&self, id: &str) -> Result<Backup, BackendError> {
         Ok(self.find_backup(id).await?.1)
     }
 
-    async fn delete(&self, id: &str) -> Result<Backup, StoreError> {
+    async fn delete(&self, id: &str) -> Result<Backup, BackendError> {
         let (_, backup) = self.find_backup(id).await?;
         if backup.size.is_none() && self.is_written(id).await? {
             return Err(Exception::BackupInUse.error(format!("Backup {id} is being created")));
@@ -160,7 +159,7 @@ impl Backups for Archiver {
         Ok(backup)
     }
 
-    async fn list(&self) -> Result<Vec<Backup>, StoreError> {
+    async fn list(&self) -> Result<Vec<Backup>, BackendError> {
         let (manifests, unreadable) = self.archive.manifests().await?;
         for series in unreadable {
             match series.error {
@@ -172,7 +171,7 @@ impl Backups for Archiver {
         Ok(manifests.iter().filter_map(backup_of).collect())
     }
 
-    async fn set_recovery(&self, table: &str, days: Option<u32>) -> Result<(), StoreError> {
+    async fn set_recovery(&self, table: &str, days: Option<u32>) -> Result<(), BackendError> {
         let entry = self.source(table).await?;
         let known = entry.settings().archiving.continuous.clone().map(|(series, _)| series);
         let set = |archiving: &mut Archiving, series: String| {
@@ -207,12 +206,12 @@ impl Backups for Archiver {
         }
     }
 
-    async fn recovery(&self, table: &str) -> Result<Option<Recovery>, StoreError> {
+    async fn recovery(&self, table: &str) -> Result<Option<Recovery>, BackendError> {
         let entry = self.tables.find(table).await?.ok_or_else(|| not_found(table))?;
         Ok(self.restorable_times(&entry).await?)
     }
 
-    async fn restore(&self, source: Source<'_>, target: &Target<'_>) -> Result<(), StoreError> {
+    async fn restore(&self, source: Source<'_>, target: &Target<'_>) -> Result<(), BackendError> {
         let (manifest, point, at_ms) = match source {
             Source::Backup(id) => match self.find_backup(id).await? {
                 (_, Backup { size: None, .. }) => {

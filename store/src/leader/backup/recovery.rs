@@ -7,24 +7,23 @@ use super::archive::ArchiveError;
 use super::archive::manifest::Manifest;
 use super::archiver::Archiver;
 use crate::api::BackendError;
-use crate::api::backend::StoreError;
 use crate::api::exception::Exception;
 use crate::api::features::Recovery;
 use crate::leader::protocol::command::TableState;
 use crate::leader::protocol::table::Table;
 use crate::leader::route::unavailable;
 
-pub(super) fn not_found(table: &str) -> StoreError {
+pub(super) fn not_found(table: &str) -> BackendError {
     Exception::TableNotFound.error(format!("Table not found: {table}"))
 }
 
-pub(super) fn not_enabled(table: &str) -> StoreError {
+pub(super) fn not_enabled(table: &str) -> BackendError {
     let why = format!("Point in time recovery is not enabled for table '{table}'");
     Exception::PointInTimeRecoveryUnavailable.error(why)
 }
 
 /// Rejects a time in a gap, which has no end if no snapshot follows it.
-pub(super) fn in_gap(at_ms: u64, (from, to): (u64, Option<u64>)) -> StoreError {
+pub(super) fn in_gap(at_ms: u64, (from, to): (u64, Option<u64>)) -> BackendError {
     let to = to.map_or_else(|| String::from("its end"), |to| to.to_string());
     Exception::InvalidRestoreTime.error(format!(
         "The archive has no state for {at_ms}; it has a gap from {from} to {to} (milliseconds since 1970)"
@@ -55,7 +54,7 @@ impl Archiver {
     }
 
     /// The series that spans a time of the table with this name, or has its latest state.
-    pub(super) async fn series_at(&self, table: &str, at_ms: Option<u64>) -> Result<Manifest, StoreError> {
+    pub(super) async fn series_at(&self, table: &str, at_ms: Option<u64>) -> Result<Manifest, BackendError> {
         let entry = self.tables.find(table).await?.filter(|entry| entry.state != TableState::Deleting);
         let continuous = entry.as_ref().and_then(|entry| entry.settings().archiving.continuous.clone());
         // What to respond unless the archive has the time in another series.
@@ -80,7 +79,7 @@ impl Archiver {
         entry: &Table,
         mut own: Manifest,
         at_ms: Option<u64>,
-    ) -> Result<Manifest, StoreError> {
+    ) -> Result<Manifest, BackendError> {
         if at_ms.is_none_or(|at_ms| at_ms > own.latest_ms) {
             own = self.caught_up(entry, &own.series).await?;
         }
@@ -93,7 +92,7 @@ impl Archiver {
         }
     }
 
-    async fn any_series_at(&self, table: &str, at_ms: Option<u64>) -> Result<Manifest, StoreError> {
+    async fn any_series_at(&self, table: &str, at_ms: Option<u64>) -> Result<Manifest, BackendError> {
         let ((mut all, mut unreadable), now) = (self.archive.manifests().await?, self.router.wall_ms());
         all.retain(|manifest| manifest.is_recovery_of(table));
         unreadable.retain(|series| series.origin.as_ref().is_none_or(|origin| origin.is_recovery_of(table)));
@@ -129,7 +128,7 @@ impl Archiver {
     }
 
     /// Rejects a time that none of these series spans.
-    fn outside(&self, at_ms: u64, series: &[Manifest]) -> StoreError {
+    fn outside(&self, at_ms: u64, series: &[Manifest]) -> BackendError {
         let now = self.router.wall_ms();
         let span = |manifest: &Manifest| {
             let earliest = manifest.earliest_ms(now);

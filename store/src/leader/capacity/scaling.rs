@@ -3,8 +3,8 @@
 //! Doubling takes use from above 70 % to above 35 %, and lowering takes it from below 20 % to at most 40 %. Neither crosses the
 //! other threshold, so a steady load settles.
 
-use crate::deployment::Scaling;
 use crate::item::{Billing, TableSchema};
+use crate::leader::options::Scaling;
 use crate::leader::protocol::usage::Resource;
 
 /// The capacity after a window in which this part of it was used.

@@ -24,7 +24,6 @@ use serde::Serialize;
 use super::regions::{Announcement, RegionRequest, Regions};
 use super::replica_service::ReplicaService;
 use crate::api::BackendError;
-use crate::api::backend::StoreError;
 use crate::api::exception::Exception;
 use crate::api::features::{self, Conflict};
 use crate::item::cursor;
@@ -119,7 +118,7 @@ impl GlobalTables {
         arbiter: &str,
         entry: Table,
         regions: &[String],
-    ) -> Result<(), StoreError> {
+    ) -> Result<(), BackendError> {
         let request = RegionRequest::DeleteReplicas(Box::new(entry.definition()), regions.to_vec());
         let response = self.regions.call::<Option<TableDefinition>>(arbiter, &request).await;
         let Some(decided) = response.map_err(unfinished)? else {
@@ -364,13 +363,13 @@ impl GlobalTables {
     }
 }
 
-fn not_active(table: &str) -> StoreError {
+fn not_active(table: &str) -> BackendError {
     Exception::ResourceInUse.error(format!("Table {table} or one of its replicas is not ACTIVE"))
 }
 
 #[async_trait]
 impl features::GlobalTables for GlobalTables {
-    async fn update_replicas(&self, table: &str, change: &ReplicaChange) -> Result<(), StoreError> {
+    async fn update_replicas(&self, table: &str, change: &ReplicaChange) -> Result<(), BackendError> {
         let entry = self.tables.looked_up(table).await?;
         let id = self.router.clock.wall().cast_unsigned();
         let changed = |definition: &mut TableDefinition| {
@@ -396,7 +395,7 @@ impl features::GlobalTables for GlobalTables {
         &self,
         table: &str,
         from: Vec<u8>,
-    ) -> Result<(Vec<Conflict>, Option<Vec<u8>>), StoreError> {
+    ) -> Result<(Vec<Conflict>, Option<Vec<u8>>), BackendError> {
         let (table, mut conflicts, mut next) =
             (self.tables.number(table, true).await?, Vec::new(), Some(from));
         while let Some(from) = next.take_if(|_| conflicts.is_empty()) {

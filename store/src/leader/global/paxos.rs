@@ -14,7 +14,6 @@ use rand::rngs::ChaCha8Rng;
 use super::regions::{RegionRequest, Regions, Target};
 use super::replica_service::ReplicaService;
 use crate::api::BackendError;
-use crate::api::backend::StoreError;
 use crate::api::exception::Exception;
 use crate::item::Item;
 use crate::item::global::GlobalTable;
@@ -57,7 +56,7 @@ pub(crate) struct Progress {
 }
 
 impl Progress {
-    pub(crate) fn error(&self) -> StoreError {
+    pub(crate) fn error(&self) -> BackendError {
         if self.proposed.is_some() {
             BackendError::Unknown(String::from("two regions did not confirm the write in time")).into()
         } else if self.was_preempted {

@@ -14,7 +14,7 @@ use super::paxos::{Progress, Proposer};
 use super::regions::{Heads, RegionRequest, Regions, Target};
 use super::replica_service::ReplicaService;
 use crate::api::BackendError;
-use crate::api::backend::{Page, StoreError};
+use crate::api::backend::Page;
 use crate::bugs::Bug;
 use crate::item::global::{GlobalTable, Mode};
 use crate::item::key::KeyRange;
@@ -74,7 +74,7 @@ impl StrongTable<'_> {
     pub(crate) async fn write(
         &self,
         mutation: &Mutation,
-    ) -> Result<Result<MutationReply, MutationRefused>, StoreError> {
+    ) -> Result<Result<MutationReply, MutationRefused>, BackendError> {
         let mut proposer = self.proposer(mutation.key.storage_key());
         let change = |old: Option<&Item>| apply(mutation, &self.entry.schema, old);
         let outcome = self.all.local.router.within(PATIENCE, proposer.write(&change)).await;
@@ -96,9 +96,9 @@ impl StrongTable<'_> {
         range: &KeyRange,
         forward: bool,
         read: impl Fn() -> F,
-    ) -> Result<Page, StoreError>
+    ) -> Result<Page, BackendError>
     where
-        F: Future<Output = Result<Page, StoreError>>,
+        F: Future<Output = Result<Page, BackendError>>,
     {
         let mut current: Option<Vec<u8>> = None;
         loop {

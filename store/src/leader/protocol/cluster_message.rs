@@ -18,7 +18,7 @@ const MARKER: u8 = 0xfe;
 
 /// A request. Its response is a `Result<T, String>`, with the `T` that the variant names.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(crate) enum Message {
+pub enum Message {
     /// The peer's map, if it is newer: `Option<PartitionMap>`.
     Map { newer_than: u64 },
     /// An eventually consistent read from the peer's replica: `Outcome`.
@@ -36,7 +36,7 @@ pub(crate) enum Message {
 }
 
 impl Message {
-    pub(crate) fn encode(&self) -> Result<Bytes, String> {
+    pub fn encode(&self) -> Result<Bytes, String> {
         encode_after(&[MARKER], self).map(Bytes::from).map_err(|error| error.to_string())
     }
 

@@ -4,9 +4,6 @@ use serde::Serialize;
 
 use super::types::NodeId;
 
-#[allow(deprecated)]
-pub use crate::compat::deprecated::ReplicaGroup;
-
 /// Why a command was not, or not certainly, applied.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ProposeError {

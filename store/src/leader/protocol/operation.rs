@@ -20,7 +20,7 @@ use crate::record::{Record, ShardPart, ShardRead};
 
 /// A request to one replica group.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(crate) enum Operation {
+pub enum Operation {
     Propose(Command),
     Control(Box<Control>),
     Get {
@@ -60,7 +60,7 @@ pub(crate) enum Query {
 
 /// The result of an [`Operation`].
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(crate) enum Outcome {
+pub enum Outcome {
     /// A command was applied.
     Applied(Reply),
     /// Whether a [`Control`] reached its aim. If not, it must be sent again.
@@ -100,7 +100,7 @@ pub(crate) type Rows = Vec<(Vec<u8>, Vec<u8>)>;
 
 /// A part of a partition's change log.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(crate) struct LogPage {
+pub struct LogPage {
     /// How far the cursor has been noted.
     pub(crate) noted: u64,
     /// No record has a later sequence number.

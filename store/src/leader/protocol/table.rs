@@ -8,10 +8,10 @@ use serde::de::Error as _;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use super::command::{TableEntry, TableId};
-use crate::compat::table::{DamagedSettings, user_schema};
 use crate::item::cursor::{self, Cursor};
 use crate::item::definition::{Settings, TableDefinition};
 use crate::item::global::{GlobalTable, Mode};
+use crate::item::schema_encoding::{DamagedSettings, user_schema};
 use crate::item::{Billing, Index, TableSchema};
 
 /// Tables by number.
@@ -19,7 +19,7 @@ pub(crate) type Entries = BTreeMap<TableId, Table>;
 
 /// One version of a table in the catalogue or in a partition. Only [`Table::redefine`] may replace its schema.
 #[derive(Clone, Debug, PartialEq)]
-pub(crate) struct Table {
+pub struct Table {
     entry: TableEntry,
     settings: Arc<Settings>,
 }

@@ -2,18 +2,19 @@
 //!
 //! The leader mode uses openraft through these names, so that a change of the library touches few lines.
 
-use super::command::{Command, Reply};
+use super::command::Command;
+use super::operation::Outcome;
 use crate::leader::runtime::NodeRuntime;
 
 /// A node of the cluster, numbered from 1: the founders in the order of their names, then others as they join.
 pub type NodeId = u64;
 
 openraft::declare_raft_types!(
-    /// growler's instance of openraft: commands and replies of the store, no addresses in the
+    /// growler's instance of openraft: commands and outcomes of the store, no addresses in the
     /// membership (each observer has its own), and a runtime that follows the node's clock.
     pub TypeConfig:
         D = Command,
-        R = Reply,
+        R = Outcome,
         NodeId = NodeId,
         Node = openraft::EmptyNode,
         AsyncRuntime = NodeRuntime,

@@ -1,7 +1,7 @@
 //! The peer requests of the leader mode, in postcard over [`crate::peer`].
 //!
-//! Like commands, variants are only ever appended; [`crate::peer::PROTOCOL`] changes when a body
-//! changes its meaning.
+//! Postcard numbers variants by position, so [`crate::peer::PROTOCOL`] changes when one moves, or a body changes its
+//! meaning. None of these is stored.
 
 use std::ops::Bound;
 
@@ -15,7 +15,6 @@ use serde::{Deserialize, Serialize};
 use super::command::TableId;
 use super::encoding::encode_after;
 use super::types::{NodeId, SnapshotMeta, TypeConfig, Vote};
-pub use crate::compat::wire::{Operation, Outcome};
 use crate::item::index::IndexId;
 use crate::item::{Item, PrimaryKey};
 
@@ -51,9 +50,6 @@ pub enum Request {
     SnapshotPiece { group: GroupId, transfer: u64, piece: u32, bytes: Bytes },
     /// All `pieces` of a transfer were sent: install the snapshot, under the sending leader's `vote`.
     SnapshotEnd { group: GroupId, transfer: u64, pieces: u32, vote: Vote, meta: Box<SnapshotMeta> },
-    /// A client's operation for a group's leader, and how long the sender still waits. Nodes serve it, but send
-    /// `Message::Forward` themselves.
-    Forward { group: GroupId, within_ms: u32, operation: Operation },
 }
 
 /// The response to a [`Request`].
@@ -69,8 +65,6 @@ pub enum Answer {
     PieceTaken,
     /// To [`Request::SnapshotEnd`].
     Snapshot(SnapshotResponse<TypeConfig>),
-    /// To [`Request::Forward`].
-    Forwarded(Result<Outcome, Refusal>),
     /// The request was not served, and why.
     Refused(String),
 }

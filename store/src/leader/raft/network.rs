@@ -33,9 +33,6 @@ use crate::leader::state_machine::machine::SnapshotContent;
 use crate::peer::{CallError, Links};
 use crate::world::Clock;
 
-#[allow(deprecated)]
-pub use crate::compat::deprecated::PeerLinks;
-
 /// How long a follower may take to write entries to its disk.
 const APPEND: Duration = Duration::from_millis(1500);
 

@@ -20,6 +20,7 @@ use crate::item::{Item, PrimaryKey};
 use crate::leader::options::{GroupOptions, Reads};
 use crate::leader::protocol::command::{Command, Reply, TableId};
 use crate::leader::protocol::group::ProposeError;
+use crate::leader::protocol::operation::Outcome;
 use crate::leader::protocol::types::TypeConfig;
 use crate::leader::runtime::NodeContext;
 use crate::leader::state_machine::state::{GroupState, NoSuchTable};
@@ -96,7 +97,7 @@ impl Planted {
     }
 
     /// Proposes a command, with the bug's effect.
-    pub(crate) async fn propose(&self, command: Command) -> Result<Reply, ProposeError> {
+    pub(crate) async fn propose(&self, command: Command) -> Result<Outcome, ProposeError> {
         let Command::Write { table, ref mutation, at_ms } = command else {
             return propose(&self.raft, &self.context, command).await;
         };
@@ -115,23 +116,23 @@ impl Planted {
     }
 
     /// Logs `mutation` in place of a client's write.
-    async fn log(&self, write: Write<'_>, mutation: Mutation) -> Result<Reply, ProposeError> {
+    async fn log(&self, write: Write<'_>, mutation: Mutation) -> Result<Outcome, ProposeError> {
         let command = Command::Write { table: write.table, mutation: Box::new(mutation), at_ms: write.at_ms };
         propose(&self.raft, &self.context, command).await
     }
 
     /// `add-not-atomic` and `nested-update-not-atomic`: evaluates an update outside the log, and proposes the result as a put.
-    async fn read_and_put(&self, write: Write<'_>) -> Result<Reply, ProposeError> {
+    async fn read_and_put(&self, write: Write<'_>) -> Result<Outcome, ProposeError> {
         let (reply, change) = self.decide(write, self.stored(write)?.as_ref());
         let Change::Put(item) = change else { return Ok(reply) };
         match self.log(write, Mutation { action: Action::Put(item), ..write.mutation.clone() }).await? {
-            Reply::Written(Ok(_)) => Ok(reply),
+            Outcome::Applied(Reply::Written(Ok(_))) => Ok(reply),
             other => Ok(other),
         }
     }
 
     /// `update-in-halves`: logs the two halves of an update's SET actions separately.
-    async fn update_in_halves(&self, write: Write<'_>) -> Result<Reply, ProposeError> {
+    async fn update_in_halves(&self, write: Write<'_>) -> Result<Outcome, ProposeError> {
         let mut first = write.mutation.clone();
         let mut second = write.mutation.clone();
         if let (Action::Update(first), Action::Update(second)) = (&mut first.action, &mut second.action) {
@@ -141,8 +142,8 @@ impl Planted {
         let one = self.log(write, first).await?;
         let other = self.log(write, second).await?;
         Ok(match (one, other) {
-            (Reply::Written(Ok(one)), Reply::Written(Ok(other))) => {
-                Reply::Written(Ok(MutationReply { old: one.old, new: other.new }))
+            (Outcome::Applied(Reply::Written(Ok(one))), Outcome::Applied(Reply::Written(Ok(other)))) => {
+                Outcome::Applied(Reply::Written(Ok(MutationReply { old: one.old, new: other.new })))
             }
             (_, other) => other,
         })
@@ -156,13 +157,13 @@ impl Planted {
     }
 
     /// `decided-early`: checks the condition and computes the reply outside the log, and proposes an unconditional write.
-    async fn decide_early(&self, write: Write<'_>) -> Result<Reply, ProposeError> {
+    async fn decide_early(&self, write: Write<'_>) -> Result<Outcome, ProposeError> {
         let (reply, _) = self.decide(write, self.stored(write)?.as_ref());
-        if !matches!(reply, Reply::Written(Ok(_))) {
+        if !matches!(reply, Outcome::Applied(Reply::Written(Ok(_)))) {
             return Ok(reply);
         }
         match self.log(write, Mutation { condition: None, ..write.mutation.clone() }).await? {
-            Reply::Written(Ok(_)) => Ok(reply),
+            Outcome::Applied(Reply::Written(Ok(_))) => Ok(reply),
             other => Ok(other),
         }
     }
@@ -220,7 +221,7 @@ impl Planted {
         cut_off
     }
 
-    async fn propose_impatiently(&self, write: Write<'_>) -> Result<Reply, ProposeError> {
+    async fn propose_impatiently(&self, write: Write<'_>) -> Result<Outcome, ProposeError> {
         let proposed = self.log(write, write.mutation.clone());
         tokio::pin!(proposed);
         loop {
@@ -242,7 +243,7 @@ impl Planted {
         }
     }
 
-    fn write_alone(&self, write: Write<'_>) -> Result<Reply, ProposeError> {
+    fn write_alone(&self, write: Write<'_>) -> Result<Outcome, ProposeError> {
         let table_and_key = (write.table, write.mutation.key.clone());
         let mut alone = self.alone.lock();
         let old = match alone.get(&table_and_key) {
@@ -264,11 +265,13 @@ impl Planted {
         found.map_err(|NoSuchTable| ProposeError::Unknown(String::from("the table is gone")))
     }
 
-    fn decide(&self, write: Write<'_>, old: Option<&Item>) -> (Reply, Change) {
+    fn decide(&self, write: Write<'_>, old: Option<&Item>) -> (Outcome, Change) {
         let tables = self.state.entries();
-        let Some(entry) = tables.get(&write.table) else { return (Reply::NoSuchTable, Change::Keep) };
+        let Some(entry) = tables.get(&write.table) else {
+            return (Outcome::Applied(Reply::NoSuchTable), Change::Keep);
+        };
         let applied = apply(write.mutation, &entry.schema, old);
-        (Reply::Written(applied.reply), applied.change)
+        (Outcome::Applied(Reply::Written(applied.reply)), applied.change)
     }
 }
 

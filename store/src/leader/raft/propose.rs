@@ -6,8 +6,9 @@ use openraft::Raft;
 use openraft::errors::{ClientWriteError, ForwardToLeader, RaftError};
 
 use crate::compile_time::erased::Erased;
-use crate::leader::protocol::command::{Command, Reply};
+use crate::leader::protocol::command::Command;
 use crate::leader::protocol::group::{NotLeader, ProposeError};
+use crate::leader::protocol::operation::Outcome;
 use crate::leader::protocol::types::TypeConfig;
 use crate::leader::runtime::NodeContext;
 use crate::leader::state_machine::machine::Machine;
@@ -22,7 +23,7 @@ pub(crate) async fn propose(
     raft: &RaftHandle,
     context: &Arc<NodeContext>,
     command: Command,
-) -> Result<Reply, ProposeError> {
+) -> Result<Outcome, ProposeError> {
     match context.boxed_scope(raft.client_write(command)).await {
         Ok(written) => Ok(written.data),
         Err(RaftError::APIError(ClientWriteError::ForwardToLeader(forward))) => {

@@ -39,7 +39,6 @@ use super::network::GroupNetwork;
 use super::planted_bugs::Planted;
 use super::propose::{RaftHandle, not_leader, propose};
 use crate::bugs::Bug;
-use crate::compat;
 use crate::compile_time::collect_tree::CollectTree;
 use crate::engine::GroupWal;
 use crate::item::{Item, PrimaryKey};
@@ -47,6 +46,7 @@ pub use crate::leader::options::{GroupOptions, Reads, Timing};
 use crate::leader::protocol::command::{Command, Reply, TableId};
 use crate::leader::protocol::control::Control;
 use crate::leader::protocol::group::{GroupStatus, NotLeader, ProposeError, Role};
+use crate::leader::protocol::log_encoding::control_command;
 use crate::leader::protocol::operation::Outcome;
 use crate::leader::protocol::reconfiguration::{GroupReport, Members};
 use crate::leader::protocol::types::{LogId, NodeId, SnapshotMeta, TypeConfig, Vote};
@@ -330,29 +330,25 @@ impl RaftGroup {
     ///
     /// The command is proposed at most once. Dropping the future leaves its outcome unknown. Only [`NotLeader`] allows a
     /// retry.
-    pub async fn propose(&self, command: Command) -> Result<Reply, ProposeError> {
+    pub async fn propose(&self, command: Command) -> Result<Outcome, ProposeError> {
         let image = self.image_read_apart(&command);
         let reply = match &self.planted {
             Some(planted) => Box::pin(planted.propose(command)).await?,
             None => propose(&self.raft, &self.context, command).await?,
         };
         Ok(match (reply, image) {
-            (Reply::Written(Ok(reply)), Some(old)) => Reply::Written(Ok(MutationReply { old, ..reply })),
+            (Outcome::Applied(Reply::Written(Ok(reply))), Some(old)) => {
+                Outcome::Applied(Reply::Written(Ok(MutationReply { old, ..reply })))
+            }
             (reply, _) => reply,
         })
     }
 
-    /// Like [`propose`](Self::propose), with the whole outcome.
-    pub(crate) async fn commit(&self, command: Command) -> Result<Outcome, ProposeError> {
-        self.propose(command).await.map(|reply| compat::raft::outcome(self.id, reply))
-    }
-
     /// The same for a control, which no planted bug affects.
-    pub(crate) async fn commit_control(&self, control: &Control) -> Result<Outcome, ProposeError> {
+    pub(crate) async fn propose_control(&self, control: &Control) -> Result<Outcome, ProposeError> {
         let unknown = |error: io::Error| ProposeError::Unknown(error.to_string());
-        let command = compat::raft::control_command(control).map_err(unknown)?;
-        let reply = propose(&self.raft, &self.context, command).await?;
-        compat::raft::control_outcome(self.id, reply).map_err(unknown)
+        let command = control_command(control).map_err(unknown)?;
+        propose(&self.raft, &self.context, command).await
     }
 
     /// Waits until this node's state has every command that was acknowledged before the call, and

@@ -27,10 +27,10 @@ use super::participant::{self, Participant};
 use super::seal;
 use super::state::{GroupState, Position};
 use crate::bugs::{Bug, Bugs};
-use crate::compat;
 use crate::engine::{Chunks, GroupSnapshot, GroupWrite};
 use crate::leader::protocol::command::{Command, Reply};
 use crate::leader::protocol::control::{Control, Logged};
+use crate::leader::protocol::log_encoding::logged;
 use crate::leader::protocol::operation::Outcome;
 use crate::leader::protocol::types::{Entry, LogId, SnapshotMeta, StoredMembership, TypeConfig};
 use crate::leader::protocol::wire::group_name;
@@ -70,11 +70,11 @@ impl Machine {
         let replies = self
             .state
             .change(&mut self.position, |rows, position| {
-                let mut replies: Vec<(ApplyResponder<TypeConfig>, Reply)> = Vec::with_capacity(batch.len());
+                let mut replies: Vec<(ApplyResponder<TypeConfig>, Outcome)> = Vec::with_capacity(batch.len());
                 for (entry, responder) in batch {
                     let outcome = apply_entry(items, rows, position, entry)?;
                     if let Some(responder) = responder {
-                        replies.push((responder, compat::raft::reply(outcome)?));
+                        replies.push((responder, outcome));
                     }
                 }
                 Ok(replies)
@@ -112,7 +112,7 @@ fn apply_entry(
     };
     let (entry, term, age_ms) = (log_id.index, log_id.leader_id.term, position.age_ms);
     let cause = Cause { entry, number: 0, term, at_ms: 0, age_ms, has_expired: false, attempt: None };
-    match compat::raft::logged(command) {
+    match logged(command) {
         Logged::Command(command, semantics) => {
             apply_command(items, rows, position, cause, command, semantics)
         }

@@ -118,7 +118,7 @@ impl GroupState {
     }
 
     /// The tables by number.
-    pub(crate) fn entries(&self) -> Arc<Entries> {
+    pub fn entries(&self) -> Arc<Entries> {
         self.position.read().tables.clone()
     }
 

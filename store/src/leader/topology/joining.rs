@@ -6,12 +6,13 @@ use std::time::Duration;
 use super::founding::mark_unconfirmed;
 use super::hosting::HostRecord;
 use crate::api::BackendError;
-use crate::deployment::Deployment;
+use crate::leader::options::Options;
 use crate::leader::protocol::cluster_message::Message;
 use crate::leader::protocol::map::{NodeRecord, NodeState, PartitionMap};
 use crate::leader::protocol::types::NodeId;
 use crate::leader::raft::peers::send;
 use crate::leader::route::{Router, unavailable};
+use crate::member::Plan;
 use crate::member::{Foundation, JOIN_WITHIN, MemberError, NotAdmitted};
 use crate::world::World;
 
@@ -21,8 +22,7 @@ const ATTEMPT: Duration = Duration::from_secs(4);
 /// The node's stored record, or a new one.
 pub(crate) async fn enter(
     foundation: &Foundation,
-    partitions: u32,
-    deployment: &Deployment,
+    Plan { options, place, .. }: &Plan<Options>,
     world: &World,
 ) -> Result<HostRecord, MemberError> {
     if let Some(record) = HostRecord::load(&foundation.engine)? {
@@ -33,8 +33,8 @@ pub(crate) async fn enter(
         Some(nonce) => {
             let node = NodeRecord {
                 name: name.clone(),
-                zone: deployment.zones.get(name).cloned(),
-                address: deployment.address.clone(),
+                zone: place.zones.get(name).cloned(),
+                address: place.address.clone(),
                 nonce: Some(nonce),
                 state: NodeState::Active,
                 has_started: true,
@@ -47,8 +47,8 @@ pub(crate) async fn enter(
             if !has_data && !foundation.seeds.is_empty() {
                 mark_unconfirmed(&foundation.engine).await?;
             }
-            let replicas = deployment.placement.replicas.filter(|_| !has_data);
-            let map = PartitionMap::founding(&foundation.members, &deployment.zones, partitions, replicas);
+            let replicas = options.replicas.filter(|_| !has_data);
+            let map = PartitionMap::founding(&foundation.members, &place.zones, options.partitions, replicas);
             let me = map.nodes.iter().find(|(_, node)| node.name == *name).map(|(id, _)| *id);
             HostRecord::new(me.ok_or_else(|| MemberError::NotAMember(name.clone()))?, map)
         }

@@ -9,10 +9,10 @@ use openraft::raft::AppendEntriesRequest;
 use serde::{Deserialize, Serialize};
 
 use crate::bugs::Bug;
-use crate::compat::raft::logged;
 use crate::compile_time::collect_tree::CollectTree;
 use crate::leader::protocol::command::Command;
 use crate::leader::protocol::control::Logged;
+use crate::leader::protocol::log_encoding::logged;
 use crate::leader::protocol::reconfiguration::{GroupReport, Step};
 use crate::leader::protocol::types::{LogId, TypeConfig};
 use crate::leader::protocol::wire::GroupId;

@@ -27,8 +27,8 @@ use futures_util::future::{join_all, try_join_all};
 use parking_lot::Mutex;
 
 use crate::api::BackendError;
-use crate::deployment::SplitOptions;
 use crate::leader::admission::share;
+use crate::leader::options::SplitOptions;
 use crate::leader::protocol::command::Command;
 use crate::leader::protocol::control::{Control, Phase, SplitStep};
 use crate::leader::protocol::derived::FINISHED;
@@ -89,7 +89,7 @@ impl Splitter {
         tables: Arc<Tables>,
         options: &SplitOptions,
     ) -> Self {
-        Self { world: world.clone(), router, tables, options: options.clone(), loads: Mutex::default() }
+        Self { world: world.clone(), router, tables, options: *options, loads: Mutex::default() }
     }
 
     /// Starts a split of the named partition, or of the busiest one that this node has a replica of.

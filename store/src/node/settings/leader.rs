@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use super::{Given, SettingError, SettingInfo, Style};
+use super::{Given, SettingError, SettingInfo, Style, elasticity};
 use crate::leader::options::{Options, Reads, Timing};
 
 const STORES: &[&str] = &[Style::Leader.name()];
@@ -76,7 +76,7 @@ pub(super) const CATALOGUE: &[SettingInfo] = &[
 ];
 
 /// The settings given by name, and the defaults of the others.
-pub(crate) fn parse(given: &BTreeMap<String, String>) -> Result<Options, SettingError> {
+pub fn parse(given: &BTreeMap<String, String>) -> Result<Options, SettingError> {
     let given = Given::new(Style::Leader, given)?;
     let reads = given.word("reads", &[("index", Reads::Index), ("lease", Reads::Lease)])?;
     let election = given.number("election-timeout-ms", 100, 60_000)?;
@@ -96,6 +96,12 @@ pub(crate) fn parse(given: &BTreeMap<String, String>) -> Result<Options, Setting
             Ok(()) => None,
             Err(_) => Some(given.small("capacity", 1, 1_000_000)?),
         },
+        replicas: elasticity::replicas(&given)?,
+        replace_after: elasticity::replace_after(&given)?,
+        splits: elasticity::splits(&given)?,
+        throughput: elasticity::capacity(&given)?,
+        archive_interval: given.seconds("archive-interval", 1, 300)?,
+        ttl_delay: given.seconds("ttl-delay", 0, 720 * 3600)?,
     })
 }
 
@@ -112,6 +118,16 @@ mod tests {
     fn the_catalogues_defaults_are_possible() {
         let settings = parse(&[]).unwrap();
         assert_eq!((settings.partitions, settings.reads), (3, Reads::Index));
+    }
+
+    #[test]
+    fn the_units_of_a_split_size_are_decimal() {
+        let size = |text| parse(&[("split-size", text)]).map(|options| options.splits.size);
+        for (text, bytes) in [("1KB", 1_000), ("16MB", 16_000_000), ("1000GB", 1_000_000_000_000)] {
+            assert_eq!(size(text), Ok(Some(bytes)));
+        }
+        assert_eq!(size("off"), Ok(None));
+        assert!(["0KB", "1001GB", "16", "large"].into_iter().all(|text| size(text).is_err()));
     }
 
     #[test]

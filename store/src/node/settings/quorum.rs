@@ -125,6 +125,7 @@ pub(crate) fn parse(given: &BTreeMap<String, String>, nodes: usize) -> Result<Op
         gossip_every: milliseconds("gossip-ms", 10, 10_000)?,
         suspect_for: milliseconds("suspect-ms", 50, 60_000)?,
         tombstones_every: milliseconds("tombstones-ms", 50, 3_600_000)?,
+        replace_after: super::elasticity::replace_after(&given)?,
     };
     let n = options.n;
     if n as usize > nodes {
@@ -180,12 +181,10 @@ mod tests {
             ("gossip-ms", "50", Options { gossip_every: ms(50), ..default }),
             ("suspect-ms", "900", Options { suspect_for: ms(900), ..default }),
             ("tombstones-ms", "700", Options { tombstones_every: ms(700), ..default }),
+            ("replace-after", "2m", Options { replace_after: Duration::from_secs(120), ..default }),
         ] {
             assert_eq!(parsed(5, &[(name, value)]), Ok(expected), "{name}={value}");
         }
-        let given = BTreeMap::from([(String::from("replace-after"), String::from("2m"))]);
-        let deployment = super::super::deployment(Style::Quorum, &given).unwrap();
-        assert_eq!(deployment.placement.replace_after, Duration::from_secs(120));
         let tested = 16;
         assert_eq!(CATALOGUE.len(), tested, "a new setting belongs into the list above");
     }

@@ -15,8 +15,8 @@ use serde::{Deserialize, Serialize};
 
 use super::balance::{Zones, rebalance};
 use crate::compile_time::collect_tree::CollectTree;
+use crate::hash::Hasher;
 use crate::quorum::ring::Ring;
-use crate::quorum::version::Hasher;
 
 /// Where a node is in its life. It only moves down this list.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]

@@ -17,8 +17,8 @@ use serde::{Deserialize, Serialize};
 use tokio_util::sync::CancellationToken;
 
 use crate::admin::{AdminRequest, Administration, ClusterView, NodeView, PartitionView};
-use crate::deployment::Deployment;
 use crate::engine::{Engine, GroupRows};
+use crate::member::Place;
 use crate::member::{Foundation, JOIN_WITHIN, NotAdmitted, OWN_GROUP};
 use crate::peer::Link;
 use crate::quorum::node::QuorumNode;
@@ -79,7 +79,7 @@ impl Stored {
     /// Loads the node's state. Without one, it founds the cluster or joins it.
     pub(crate) async fn open(
         foundation: &Foundation,
-        deployment: &Deployment,
+        place: &Place,
         (ring, copies): (&Ring, usize),
         world: &World,
     ) -> io::Result<Self> {
@@ -89,11 +89,10 @@ impl Stored {
             postcard::from_bytes(&bytes).map_err(io::Error::other)?
         } else {
             let (roster, pledged) = if foundation.nonce.is_some() {
-                let (zone, address) =
-                    (deployment.zones.get(name_of(me)).cloned(), deployment.address.clone());
+                let (zone, address) = (place.zones.get(name_of(me)).cloned(), place.address.clone());
                 join(foundation, NodeRecord { zone, address, ..NodeRecord::default() }, world).await?
             } else {
-                (Roster::founding(&foundation.members, &deployment.zones, ring, copies), None)
+                (Roster::founding(&foundation.members, &place.zones, ring, copies), None)
             };
             if roster.stable.owners.len() != ring.partitions() as usize {
                 let partitions = roster.stable.owners.len();
@@ -106,7 +105,7 @@ impl Stored {
         stored.progress.sequence += 1;
         let record = stored.roster.nodes.entry(me.clone()).or_default();
         record.disks.insert(stored.disk);
-        (record.progress, record.address) = (stored.progress, deployment.address.clone());
+        (record.progress, record.address) = (stored.progress, place.address.clone());
         stored.save(&foundation.engine).await?;
         Ok(stored)
     }
@@ -279,7 +278,7 @@ impl Topology {
             }
             Ok(Message::Join(id, record)) => encode(self.admit(id, record).await),
             Ok(Message::Roots) => {
-                // Data of an earlier release may have rows of a deleted table, which cannot be fetched.
+                // Stored data may have rows of a deleted table, which cannot be fetched.
                 let mut roots = self.node.replica.roots();
                 self.node.replica.tables(|tables| roots.retain(|(table, _), _| tables.keeps(*table)));
                 encode(Ok(roots))

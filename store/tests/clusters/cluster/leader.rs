@@ -1,15 +1,14 @@
 //! What tests of the leader style ask of a cluster.
 
-use std::time::Duration;
-
 use growler_store::api::Backend;
 use growler_store::api::backend::{Ask, BackendError, Consistency};
 use growler_store::bugs::Bugs;
 use growler_store::leader::group::{GroupStatus, Role};
 use growler_store::leader::member::LeaderMember;
-use growler_store::leader::options::{Options, Reads, Timing};
+use growler_store::leader::options::{Options, Reads};
 use growler_store::leader::wire::partition_name;
 use growler_store::mutation::Action;
+use growler_store::node::{SettingError, parse_leader};
 
 use super::{Cluster, item, primary, value_of};
 
@@ -17,16 +16,12 @@ pub(crate) type LeaderCluster = Cluster<LeaderMember>;
 
 /// The settings' defaults.
 pub(crate) fn defaults() -> Options {
-    let ms = Duration::from_millis;
-    let timing = Timing { election: ms(500), heartbeat: ms(100) };
-    Options {
-        partitions: 3,
-        reads: Reads::Index,
-        timing,
-        snapshot_entries: 5000,
-        token_window: Duration::from_secs(600),
-        capacity: None,
-    }
+    configured(&[]).unwrap()
+}
+
+/// These settings, and the defaults of the others.
+pub(crate) fn configured(settings: &[(&str, &str)]) -> Result<Options, SettingError> {
+    parse_leader(&settings.iter().map(|(name, value)| (name.to_string(), value.to_string())).collect())
 }
 
 pub(crate) fn by_lease() -> Options {
@@ -49,7 +44,7 @@ impl Cluster<LeaderMember> {
     }
 
     pub(crate) fn group(&self, node: &str, group: u32) -> GroupStatus {
-        self.member(node).groups()[group as usize].status()
+        self.member(node).replicas()[group as usize].status()
     }
 
     /// The node that leads a group, once a majority of the running ones says so.

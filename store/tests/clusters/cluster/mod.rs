@@ -23,10 +23,10 @@ use growler_store::admin::{self, AdminRequest, ClusterView};
 use growler_store::api::backend::{Ask, BackendError, Written};
 use growler_store::api::{Backend, Bounds};
 use growler_store::bugs::Bugs;
-use growler_store::deployment::Deployment;
 use growler_store::item::{
     AttributeValue, Billing, Extras, Item, KeyAttribute, KeyType, KeyValue, PrimaryKey, TableSchema,
 };
+use growler_store::member::Place;
 use growler_store::member::{Member, MemberError, Plan};
 use growler_store::mutation::{Action, Mutation};
 use growler_store::node::{Clients, Node};
@@ -95,7 +95,7 @@ pub(crate) struct Cluster<M: Member> {
     bugs: Bugs,
     secret: Secret,
     /// What every node is started with.
-    deployment: Deployment,
+    place: Place,
     founders: Vec<String>,
     disks: BTreeMap<String, SimDisk>,
     clocks: BTreeMap<String, ManualClock>,
@@ -113,15 +113,10 @@ struct Running<M> {
 impl<M: Member> Cluster<M> {
     /// Starts nodes and creates the table `things`.
     async fn of(nodes: usize, options: M::Options, bugs: Bugs) -> Self {
-        Self::deployed(nodes, options, Deployment::default(), bugs).await
+        Self::placed(nodes, options, Place::default(), bugs).await
     }
 
-    pub(crate) async fn deployed(
-        nodes: usize,
-        options: M::Options,
-        deployment: Deployment,
-        bugs: Bugs,
-    ) -> Self {
+    pub(crate) async fn placed(nodes: usize, options: M::Options, place: Place, bugs: Bugs) -> Self {
         let simulation = Simulation::begin();
         let names: Vec<String> = (1..=nodes).map(|n| format!("n{n}")).collect();
         let clock = |name: &String| (name.clone(), simulation.time.of_another_node());
@@ -129,7 +124,7 @@ impl<M: Member> Cluster<M> {
             options,
             bugs,
             secret: Secret::random(),
-            deployment,
+            place,
             founders: names.clone(),
             disks: names.iter().map(|name| (name.clone(), SimDisk::new())).collect(),
             clocks: names.iter().map(clock).collect(),
@@ -192,8 +187,6 @@ impl<M: Member> Cluster<M> {
     }
 
     async fn start_node(&mut self, name: &str, join: bool) {
-        let mut deployment = self.deployment.clone();
-        deployment.join = join;
         let is_founder = !join && self.founders.iter().any(|founder| founder == name);
         let world = self.simulation.world(name, self.clocks[name].clone(), self.disks[name].clone());
         let plan = Plan {
@@ -203,11 +196,11 @@ impl<M: Member> Cluster<M> {
             secret: self.secret.clone(),
             options: self.options.clone(),
             bugs: self.bugs,
+            place: Place { join, ..self.place.clone() },
         };
         let clients = Clients { listen: clients_of(name), bounds: Bounds::default() };
-        let node = Node::<M>::start_in(plan, deployment, clients, world)
-            .await
-            .unwrap_or_else(|error| panic!("{name}: {error}"));
+        let node =
+            Node::<M>::start(plan, clients, world).await.unwrap_or_else(|error| panic!("{name}: {error}"));
         let (member, stop) = (node.member().clone(), CancellationToken::new());
         let backend = member.backend();
         let served = tokio::spawn(node.serve(stop.clone().cancelled_owned()));

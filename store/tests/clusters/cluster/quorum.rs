@@ -40,6 +40,7 @@ pub(crate) fn bare() -> Options {
         gossip_every: ms(50),
         suspect_for: ms(800),
         tombstones_every: ms(200),
+        replace_after: Duration::from_secs(600),
     }
 }
 
@@ -94,7 +95,7 @@ impl Cluster<QuorumMember> {
 
     pub(crate) fn owners(&self, key: &str) -> Vec<String> {
         let some = self.running.values().next().unwrap();
-        some.member.owners_of(&primary(key)).to_vec()
+        some.member.owners_of(&primary(key))
     }
 
     /// A key whose owners are these, in any order.

@@ -7,8 +7,8 @@ use std::time::Duration;
 use growler_store::admin::{self, AdminRequest};
 use growler_store::api::Bounds;
 use growler_store::bugs::Bugs;
-use growler_store::deployment::Deployment;
 use growler_store::leader::member::LeaderMember;
+use growler_store::member::Place;
 use growler_store::member::{MemberError, Plan};
 use growler_store::node::{Clients, Node};
 use growler_store::peer::Secret;
@@ -64,11 +64,11 @@ impl Regions {
         for name in
             self.names().into_iter().filter(|name| !self.running.contains_key(name)).collect::<Vec<_>>()
         {
-            let mut deployment = Deployment::default();
-            deployment.set_regions(
-                self.names().into_iter().map(|node| (node.clone(), node[..1].to_owned())).collect(),
-            );
-            deployment.archive = Some(Arc::new(self.archives[&name[..1]].clone()));
+            let place = Place {
+                regions: self.names().into_iter().map(|node| (node.clone(), node[..1].to_owned())).collect(),
+                archive: Some(Arc::new(self.archives[&name[..1]].clone())),
+                ..Place::default()
+            };
             let plan = Plan {
                 name: name.clone(),
                 members: self.names().into_iter().filter(|node| node[..1] == name[..1]).collect(),
@@ -76,10 +76,11 @@ impl Regions {
                 secret: self.secret.clone(),
                 options: leader::defaults(),
                 bugs: Bugs::NONE,
+                place,
             };
             let clients = Clients { listen: clients_of(&name), bounds: Bounds::default() };
             let world = self.simulation.world(&name, self.clocks[&name].clone(), self.disks[&name].clone());
-            let node = Node::<LeaderMember>::start_in(plan, deployment, clients, world).await.unwrap();
+            let node = Node::<LeaderMember>::start(plan, clients, world).await.unwrap();
             self.running.insert(name, tokio::spawn(node.serve(std::future::pending())));
         }
     }

@@ -7,11 +7,11 @@ use std::time::Duration;
 use growler_store::admin::{self, AdminRequest, ClusterView};
 use growler_store::api::Bounds;
 use growler_store::bugs::Bugs;
-use growler_store::deployment::Deployment;
 use growler_store::leader::member::LeaderMember;
 use growler_store::leader::options::{Options as LeaderOptions, Timing};
+use growler_store::member::Place;
 use growler_store::member::{Member, MemberError, NotAdmitted, Plan};
-use growler_store::node::{Clients, Node, Style, deployment};
+use growler_store::node::{Clients, Node};
 use growler_store::peer::Secret;
 use growler_store::quorum::member::QuorumMember;
 use growler_store::quorum::options::{Options as QuorumOptions, Quorum};
@@ -118,31 +118,37 @@ impl Testbed {
                 tombstones_every: ms(1000),
                 ..quorum::bare()
             };
-            return self.spawn::<QuorumMember>(name, options, Deployment::default());
+            return self.spawn::<QuorumMember>(name, options, Place::default());
         }
-        let settings = [(String::from("archive-interval"), self.scenario.archive_interval.to_owned())];
-        let mut deployment = deployment(Style::Leader, &settings.into()).unwrap();
-        deployment.archive = Some(Arc::new(self.archives[&region_of(name)].clone()));
+        let settings = leader::configured(&[("archive-interval", self.scenario.archive_interval)]).unwrap();
+        let mut place =
+            Place { archive: Some(Arc::new(self.archives[&region_of(name)].clone())), ..Place::default() };
         if self.scenario.mode == Mode::Regions {
             let regions = self.founders.iter().map(|node| (node.clone(), region_of(node).to_string()));
-            deployment.set_regions(regions.collect());
+            place.regions = regions.collect();
         }
         // Heartbeats are most of an idle cluster's work.
         let timing = Timing { election: ms(600), heartbeat: ms(200) };
         let snapshot_entries = self.scenario.snapshot_entries;
-        let options =
-            LeaderOptions { partitions: PARTITIONS, timing, snapshot_entries, ..leader::defaults() };
-        self.spawn::<LeaderMember>(name, options, deployment);
+        let options = LeaderOptions { partitions: PARTITIONS, timing, snapshot_entries, ..settings };
+        self.spawn::<LeaderMember>(name, options, place);
     }
 
-    fn spawn<M: Member>(&mut self, name: &str, options: M::Options, mut deployment: Deployment) {
-        deployment.join = !self.hosts[name].is_founder;
+    fn spawn<M: Member>(&mut self, name: &str, options: M::Options, mut place: Place) {
+        place.join = !self.hosts[name].is_founder;
         let mut members =
-            if deployment.join { self.hosts.keys().cloned().collect() } else { self.founders.clone() };
+            if place.join { self.hosts.keys().cloned().collect() } else { self.founders.clone() };
         members.retain(|member| region_of(member) == region_of(name));
         let (secret, bugs) = (self.secret.clone(), Bugs::NONE);
-        let plan =
-            Plan { name: name.to_owned(), members, peer_listen: name.to_owned(), secret, options, bugs };
+        let plan = Plan {
+            name: name.to_owned(),
+            members,
+            peer_listen: name.to_owned(),
+            secret,
+            options,
+            bugs,
+            place,
+        };
         let clients = Clients { listen: clients_of(name), bounds: Bounds::default() };
         self.starts += 1;
         let rng = Rng::new(self.scenario.seed, format!("{name}/{}", self.starts));
@@ -152,7 +158,7 @@ impl Testbed {
         *status.lock() = Status::Starting;
         process.task(Box::pin(async move {
             let serve = async {
-                let node = Node::<M>::start_in(plan, deployment, clients, world).await?;
+                let node = Node::<M>::start(plan, clients, world).await?;
                 *status.lock() = Status::Serving;
                 node.serve(std::future::pending()).await
             };

@@ -327,7 +327,7 @@ async fn leftover_rows_of_a_deleted_table_do_not_block_a_move() {
     cluster.node("n1").delete_table("things").await.unwrap();
     cluster.sleep(SECOND).await;
 
-    // As an earlier release could leave them.
+    // As stored data may have them.
     let engine = open_data(&mut cluster, "n1").await;
     for (key, row) in &leftovers {
         engine.write(1, |rows| rows.put(table, key, row)).await.unwrap();

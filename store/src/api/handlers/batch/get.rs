@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use super::{constrain_tables, empty};
 use crate::api::api_error::ApiError;
 use crate::api::arn;
-use crate::api::backend::{Ask, Backend, Consistency, Got, call_items};
+use crate::api::backend::{Ask, Backend, Consistency, Got};
 use crate::api::request::constraint::Constraints;
 use crate::api::request::legacy;
 use crate::api::request::parameters::{ProjectionRequest, check_scalars, consistency, schema};
@@ -136,13 +136,12 @@ async fn read(
     wanted: &[(&Table, &Item, PrimaryKey)],
 ) -> Result<Vec<Option<ReadItem>>, ApiError> {
     let ask = &Ask::default();
-    let reads: Vec<_> =
-        wanted
-            .iter()
-            .map(|(table, _, key)| async move {
-                call_items!(backend.get(&table.name, key, table.consistency, ask))
-            })
-            .collect();
+    let reads: Vec<_> = wanted
+        .iter()
+        .map(|(table, _, key)| async move {
+            backend.get(&table.name, key, table.consistency, ask).await.map_err(ApiError::from)
+        })
+        .collect();
     let mut reads = futures_util::stream::iter(reads).buffered(CONCURRENCY);
     let (mut found, mut room, mut failed) = (Vec::with_capacity(wanted.len()), MAX_RESPONSE, None);
     for (table, _, _) in wanted {

@@ -7,7 +7,7 @@ use std::ops::RangeBounds;
 
 use super::{MAX_PAGE, PageFilter, PageRequest, PageResult, composite};
 use crate::api::api_error::{ApiError, invalid};
-use crate::api::backend::{Backend, IndexRange, call_items};
+use crate::api::backend::{Backend, IndexRange};
 use crate::api::request::parameters::consistency;
 use crate::api::request::start_key;
 use crate::compile_time::collect_tree::CollectTree;
@@ -111,7 +111,7 @@ impl<'a> IndexReader<'a> {
             max_bytes: MAX_PAGE,
             max_items: request.max_items(),
         };
-        let mut page = call_items!(backend.index(range, consistency))?;
+        let mut page = backend.index(range, consistency).await?;
         page.more = request.has_more(&page);
         PageResult::new(request, page, self.schema, shape, consistency)
     }

@@ -57,7 +57,7 @@ pub(crate) enum Step {
 
 /// The last decided version, and the acceptor's state for the next.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-pub(crate) struct Register {
+pub struct Register {
     pub(crate) decided: Decision,
     pub(crate) promised: Ballot,
     pub(crate) accepted: Option<(Ballot, Decision)>,

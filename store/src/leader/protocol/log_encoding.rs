@@ -1,16 +1,12 @@
-//! How commands and outcomes pass through openraft, whose released `TypeConfig` names [`Command`] and [`Reply`].
-//!
-//! The encodings of commands are in stored logs. A reply only travels from a node's state machine to its proposer.
+//! How controls and migrated commands are stored in a log, whose entries hold only a [`Command`]. These bytes are on disk.
 
 use std::io;
 
-use crate::item::{AttributeValue, Item, KeyValue, PrimaryKey};
-use crate::leader::protocol::command::{Command, Reply, TableId};
-use crate::leader::protocol::control::{Control, Logged};
-use crate::leader::protocol::operation::Outcome;
-use crate::leader::protocol::row_format::{decode, encode};
-use crate::leader::protocol::wire::{CATALOGUE, GroupId};
-use crate::mutation::{Action, Mutation, MutationReply, Semantics};
+use super::command::{Command, TableId};
+use super::control::{Control, Logged};
+use super::row_format::{decode, encode};
+use crate::item::{KeyValue, PrimaryKey};
+use crate::mutation::{Action, Mutation, Semantics};
 
 /// A [`Control`] is logged as a write to this table, with its bytes as the key.
 const CONTROL_TABLE: TableId = TableId::MAX;
@@ -49,38 +45,6 @@ pub(crate) fn logged(mut command: Command) -> Logged {
     Logged::Command(command, Semantics::Format1)
 }
 
-/// Encodes the outcome of a log entry. Otherwise only the catalogue replies `Altered` and `BeingCreated`.
-pub(crate) fn reply(outcome: Outcome) -> io::Result<Reply> {
-    Ok(match outcome {
-        Outcome::Applied(reply) => reply,
-        Outcome::Sealed => Reply::Altered,
-        Outcome::NeedsConsensus => Reply::BeingCreated,
-        other => {
-            let item = Item::from([(String::new(), AttributeValue::B(encode(&other)?.into()))]);
-            Reply::Written(Ok(MutationReply { old: None, new: Some(item) }))
-        }
-    })
-}
-
-/// Undoes [`reply`] for a command.
-pub(crate) fn outcome(group: GroupId, reply: Reply) -> Outcome {
-    match reply {
-        Reply::Altered if group != CATALOGUE => Outcome::Sealed,
-        Reply::BeingCreated if group != CATALOGUE => Outcome::NeedsConsensus,
-        reply => Outcome::Applied(reply),
-    }
-}
-
-/// Undoes [`reply`] for a control.
-pub(crate) fn control_outcome(group: GroupId, reply: Reply) -> io::Result<Outcome> {
-    if let Reply::Written(Ok(MutationReply { new: Some(item), .. })) = &reply
-        && let Some(AttributeValue::B(bytes)) = item.get("")
-    {
-        return decode(bytes);
-    }
-    Ok(outcome(group, reply))
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -102,17 +66,5 @@ mod tests {
             panic!("not a command")
         };
         assert_eq!((command, semantics), (Command::DeleteTable { name: "a".into() }, Semantics::Format1));
-    }
-
-    #[test]
-    fn outcomes_survive_the_released_reply() {
-        let sent = |outcome| reply(outcome).unwrap();
-        assert!(outcome(1, sent(Outcome::Sealed)).is_sealed());
-        assert!(matches!(outcome(1, sent(Outcome::NeedsConsensus)), Outcome::NeedsConsensus));
-        assert!(matches!(outcome(CATALOGUE, Reply::Altered), Outcome::Applied(Reply::Altered)));
-        assert!(matches!(
-            control_outcome(1, sent(Outcome::TookEffect(false))),
-            Ok(Outcome::TookEffect(false))
-        ));
     }
 }

@@ -1,9 +1,11 @@
-//! The settings that a `Deployment` holds: replica placement, splits and capacity.
+//! The leader mode's settings of replica placement, splits and capacity.
 
 use std::time::Duration;
 
+use bytesize::ByteSize;
+
 use super::{Given, SettingError, SettingInfo, Style, impossible};
-use crate::deployment::{CapacityOptions, PlacementOptions, Scaling, SplitOptions};
+use crate::leader::options::{CapacityOptions, Scaling, SplitOptions};
 
 const STORES: &[&str] = &[Style::Leader.name()];
 
@@ -101,12 +103,9 @@ pub(super) const CATALOGUE: &[SettingInfo] = &[
     },
 ];
 
-pub(super) fn placement(given: &Given<'_>) -> Result<PlacementOptions, SettingError> {
-    let replicas = match given.word("replicas", &[("all", ())]) {
-        Ok(()) => None,
-        Err(_) => Some(given.small("replicas", 1, 64)?),
-    };
-    Ok(PlacementOptions { replicas, replace_after: replace_after(given)? })
+pub(super) fn replicas(given: &Given<'_>) -> Result<Option<u32>, SettingError> {
+    let is_number = given.word("replicas", &[("all", ())]).is_err();
+    is_number.then(|| given.small("replicas", 1, 64)).transpose()
 }
 
 /// Both modes have this setting.
@@ -126,8 +125,7 @@ pub(super) fn splits(given: &Given<'_>) -> Result<SplitOptions, SettingError> {
 
 fn size(given: &Given<'_>) -> Result<u64, SettingError> {
     let (info, text) = given.value("split-size")?;
-    let read = |(unit, bytes): (&str, u64)| text.strip_suffix(unit)?.parse::<u64>().ok()?.checked_mul(bytes);
-    let bytes = [("KB", 1_000), ("MB", 1_000_000), ("GB", 1_000_000_000)].into_iter().find_map(read);
+    let bytes = text.parse::<ByteSize>().ok().map(|size| size.as_u64());
     bytes.filter(|bytes| (1_000..=1_000_000_000_000).contains(bytes)).ok_or_else(|| impossible(info, text))
 }
 
@@ -147,17 +145,4 @@ pub(super) fn capacity(given: &Given<'_>) -> Result<CapacityOptions, SettingErro
         max_requests: given.small("max-requests", 1, 1_000_000)? as usize,
         queue_timeout: Duration::from_millis(given.number("queue-timeout-ms", 1, 60_000)?),
     })
-}
-
-#[cfg(test)]
-mod tests {
-    use std::collections::BTreeMap;
-
-    use super::*;
-
-    #[test]
-    fn the_catalogue_and_the_default_deployment_agree() {
-        let none = BTreeMap::new();
-        assert_eq!(capacity(&Given::new(Style::Leader, &none).unwrap()), Ok(CapacityOptions::default()));
-    }
 }

@@ -1,4 +1,4 @@
-//! How a table's definition is stored in the released [`TableSchema`].
+//! How a table's definition is stored in a [`TableSchema`].
 //!
 //! Each of the [`Settings`] is JSON among the tags, under a key that the API rejects. A multi-attribute key is one attribute,
 //! whose name lists the parts as JSON and is padded beyond the longest real name.
@@ -10,7 +10,6 @@ use std::io;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use crate::api::BackendError;
 use crate::item::archiving::Archiving;
 use crate::item::definition::{Settings, TableDefinition};
 use crate::item::throughput::{OnDemand, OnDemandLimits};
@@ -49,17 +48,10 @@ impl From<DamagedSettings> for io::Error {
     }
 }
 
-/// It may be found after a change, so it must not look like a rejection.
-impl From<DamagedSettings> for BackendError {
-    fn from(error: DamagedSettings) -> Self {
-        Self::Unknown(error.to_string())
-    }
-}
-
 fn read<T: DeserializeOwned>(schema: &TableSchema, key: &str) -> Result<Option<T>, DamagedSettings> {
     let parsed = schema.extras.tags.get(key).map(|text| serde_json::from_str(text));
     match parsed.transpose() {
-        // Release b6563cb accepted every key but the empty one as a user's tag, and its data must open.
+        // Data of format 3 may have a user's tag under any key but the empty one.
         Err(_) if key != LIMITS => Ok(None),
         parsed => parsed.map_err(|error| DamagedSettings(schema.name.clone(), error)),
     }
@@ -85,7 +77,7 @@ impl Settings {
 }
 
 impl TableDefinition {
-    pub(crate) fn of(stored: &TableSchema) -> Result<Self, BackendError> {
+    pub(crate) fn of(stored: &TableSchema) -> Result<Self, DamagedSettings> {
         Ok(Self { schema: user_schema(stored), settings: Settings::of(stored)? })
     }
 
@@ -165,8 +157,8 @@ mod tests {
         assert_eq!(table.schema, stored(&[("owner", "me")]));
         assert_eq!(table.settings.on_demand.get(None).read, Some(5));
         assert_eq!(table.settings.on_demand.get(Some("by-day")).write, Some(7));
-        let released = stored(&[("\0archiving", r#"{"continuous":["s",35],"backups":[]}"#)]);
-        assert_eq!(Settings::of(&released).unwrap().archiving, table.settings.archiving);
+        let without_flag = stored(&[("\0archiving", r#"{"continuous":["s",35],"backups":[]}"#)]);
+        assert_eq!(Settings::of(&without_flag).unwrap().archiving, table.settings.archiving);
         assert_eq!(table.into_stored(), schema);
     }
 
