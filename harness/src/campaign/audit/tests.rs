@@ -9,7 +9,7 @@ use growler_results::suite::runs::SuiteRuns;
 use growler_results::suite::{Row, Run, junit, page};
 use growler_results::summary::data::Summary;
 use growler_results::summary::text::Layout;
-use growler_workloads::audit::GUARANTEES;
+use growler_workloads::GUARANTEES;
 use serde_json::{Value, json};
 
 use super::*;
