@@ -15,6 +15,7 @@
 //! wrong responses that it explains.
 
 pub(crate) mod absence;
+pub mod action;
 pub mod api_parts;
 pub(crate) mod cause;
 pub mod citations;
@@ -24,6 +25,7 @@ pub mod facts;
 mod narrator;
 mod note;
 mod op;
+pub mod phrase;
 pub mod register_parts;
 mod rule_fields;
 pub mod wording;

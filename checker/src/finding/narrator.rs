@@ -5,11 +5,11 @@
 
 use serde_json::Value;
 
+use super::action::Action;
 use super::op::Op;
-use crate::api::Recorded;
+use super::phrase::{Phrase, Quoting};
 use crate::finding::wording::{self, clipped, shown};
-use crate::history::payload::{CustomCall, is_request};
-use crate::history::{OPEN_ACCOUNT, Operation, Outcome};
+use crate::history::{Operation, Outcome, TRANSACTION};
 
 const INITIAL: &str = "the initial state";
 
@@ -118,142 +118,111 @@ impl<'a, 'h> Narrator<'a, 'h> {
     }
 }
 
-/// The words for an operation's request: the verb, its past tense, and its object, such as `("write", "wrote", "5")`.
-fn action(operation: &Operation<'_>) -> (&'static str, &'static str, String) {
-    let argument = operation.argument();
-    let value = || shown(Some(argument));
-    match (operation.f(), argument) {
-        ("write" | "put", Value::Null) => ("delete", "deleted", "the item".to_owned()),
-        ("write" | "put", _) => ("write", "wrote", value()),
-        ("cas", Value::Array(pair)) if pair.len() == 2 => match (&pair[0], &pair[1]) {
-            (Value::Null, Value::Null) => ("delete", "deleted", "the item if it was absent".to_owned()),
-            (Value::Null, new) => ("write", "wrote", format!("{} if the item was absent", shown(Some(new)))),
-            (old, Value::Null) => ("delete", "deleted", format!("the item if it was {}", shown(Some(old)))),
-            (old, new) => ("change", "changed", format!("{} to {}", shown(Some(old)), shown(Some(new)))),
-        },
-        ("add", _) => ("add", "added", value()),
-        ("remove", _) => ("remove", "removed", value()),
-        ("append", _) => ("append", "appended", value()),
-        ("enqueue", _) => ("enqueue", "enqueued", value()),
-        ("acquire", _) => ("acquire", "acquired", "the lock".to_owned()),
-        ("release", _) => ("release", "released", "the lock".to_owned()),
-        ("transfer", _) => ("transfer", "transferred", transfer(argument)),
-        (OPEN_ACCOUNT, _) if let Some(opening) = opening(argument) => ("open", "opened", opening),
-        ("txn", _) => ("commit", "committed", quoted_steps(operation)),
-        (f, Value::Null) => ("call", "called", format!("`{f}`")),
-        (f, _) => ("call", "called", format!("`{f}` with {}", value())),
+/// Quotes values as explanations do, which shorten the long ones.
+struct Shortened;
+
+impl Quoting for Shortened {
+    fn value(&self, value: &Value) -> String {
+        shown(Some(value))
     }
-}
 
-/// Quotes a transaction's steps as a list, from its result or else its argument. Shortens each long step, and replaces those
-/// after the first `MOST_STEPS` with `…`.
-fn quoted_steps(operation: &Operation<'_>) -> String {
-    let steps = operation.result().filter(|steps| steps.is_array()).unwrap_or(operation.argument());
-    let Some(steps) = steps.as_array() else { return shown(Some(steps)) };
-    let mut quoted: Vec<String> = steps.iter().take(MOST_STEPS).map(wording::quoted).collect();
-    quoted.extend((steps.len() > MOST_STEPS).then(|| "…".to_owned()));
-    format!("[{}]", quoted.join(","))
-}
+    fn name(&self, name: &str) -> String {
+        clipped(name)
+    }
 
-fn transfer(argument: &Value) -> String {
-    let name = |value: Option<&Value>| value.and_then(Value::as_str).map_or_else(|| shown(value), clipped);
-    let [amount, from, to] = ["amount", "from", "to"].map(|field| name(argument.get(field)));
-    format!("{amount} from account {from} to account {to}")
-}
-
-fn opening(argument: &Value) -> Option<String> {
-    let account = argument.get("account")?;
-    let name = account.as_str().map_or_else(|| shown(Some(account)), clipped);
-    Some(format!("account {name} with {}", argument.get("balance")?.as_i64()?))
-}
-
-fn is_read(operation: &Operation<'_>) -> bool {
-    matches!(operation.f(), "read" | "get" | "final-read" | "replica-read")
+    /// Shortens each long step, and replaces those after the first `MOST_STEPS` with `…`.
+    fn steps(&self, steps: &Value) -> String {
+        let Some(steps) = steps.as_array() else { return shown(Some(steps)) };
+        let mut quoted: Vec<String> = steps.iter().take(MOST_STEPS).map(wording::quoted).collect();
+        quoted.extend((steps.len() > MOST_STEPS).then(|| "…".to_owned()));
+        format!("[{}]", quoted.join(","))
+    }
 }
 
 /// What an operation did, as a clause without its subject: `read 5`, or `tried to write 5, with an indeterminate outcome`.
 fn predicate(operation: &Operation<'_>) -> String {
-    if let Some(call) = CustomCall::of_operation(operation) {
-        return custom_predicate(operation, call);
-    }
-    if let Some(predicate) = request_predicate(operation) {
-        return predicate;
-    }
-    let (outcome, result) = (operation.outcome(), operation.result());
-    let is_empty = result.is_none_or(Value::is_null);
-    match (operation.f(), outcome) {
-        (_, Outcome::Ok) if is_read(operation) && is_empty => return "found nothing".to_owned(),
-        (_, Outcome::Ok) if is_read(operation) => return format!("read {}", shown(result)),
-        ("dequeue", Outcome::Ok) if !is_empty => return format!("dequeued {}", shown(result)),
-        ("dequeue", _)
-            if outcome == Outcome::Ok || (outcome == Outcome::Fail && operation.condition_failed()) =>
-        {
-            return "found the queue empty".to_owned();
+    let action = Action::of(operation);
+    let result = operation.result().filter(|result| !result.is_null());
+    match (&action, operation.outcome()) {
+        (Action::Custom(call), _) => {
+            let Phrase { past, object, .. } = Phrase::of(operation, &action, None, &Shortened);
+            format!("{past} {object}{}", response(operation, Some(shown(call.result))))
         }
-        ("dequeue", Outcome::Info) => return "tried to dequeue, with an indeterminate outcome".to_owned(),
-        ("index-read", Outcome::Ok) => return format!("read index {}", operation.via().unwrap_or_default()),
-        ("drain", Outcome::Ok) => return format!("drained {}", shown(result)),
-        _ => {}
+        (Action::Request(request), _) => {
+            format!("sent {}{}", request.summary(), response(operation, error_or_item(operation)))
+        }
+        (Action::Read | Action::ReadReplica, Outcome::Ok) if result.is_none() => "found nothing".to_owned(),
+        (Action::Read | Action::ReadReplica, Outcome::Ok) => format!("read {}", shown(result)),
+        (Action::Dequeue, Outcome::Ok) if result.is_some() => format!("dequeued {}", shown(result)),
+        (Action::Dequeue, _) if operation.is_served() => "found the queue empty".to_owned(),
+        (Action::Dequeue, Outcome::Info) => "tried to dequeue, with an indeterminate outcome".to_owned(),
+        (Action::ReadIndex, Outcome::Ok) => format!("read index {}", operation.via().unwrap_or_default()),
+        (Action::Drain, Outcome::Ok) => format!("drained {}", shown(result)),
+        _ => attempt(operation, &action),
     }
-    let (verb, past, object) = action(operation);
-    let observed = operation.observed().map(|old| shown(Some(old)));
-    let is_as_required = operation.f() == "cas" && operation.observed() == operation.argument().get(0);
-    match (outcome, observed) {
-        (Outcome::Ok, Some(_)) if verb == "delete" && operation.observed() == Some(&Value::Null) => {
+}
+
+/// A clause that gives the request with its outcome, and the old value if that is known.
+fn attempt(operation: &Operation<'_>, action: &Action<'_>) -> String {
+    let Phrase { verb, past, object } = match action {
+        // A transaction is cited by the name that the history gives it.
+        Action::Transaction(_) if operation.f() != TRANSACTION => {
+            Phrase::call(operation.f(), operation.argument(), None, &Shortened)
+        }
+        _ => Phrase::of(operation, action, None, &Shortened),
+    };
+    match (operation.outcome(), operation.observed()) {
+        (Outcome::Ok, Some(Value::Null)) if action.written() == Some(&Value::Null) => {
             format!("{past} {object}, finding it absent")
         }
-        (Outcome::Ok, Some(old)) if !is_as_required => format!("{past} {object}, replacing {old}"),
+        (Outcome::Ok, old @ Some(_)) if old != action.required() => {
+            format!("{past} {object}, replacing {}", shown(old))
+        }
         (Outcome::Ok, _) => format!("{past} {object}"),
         (Outcome::Info, _) => format!("tried to {verb} {object}, with an indeterminate outcome"),
-        (Outcome::Fail, Some(found)) => format!("failed to {verb} {object}, finding {found}"),
+        (Outcome::Fail, found @ Some(_)) => format!("failed to {verb} {object}, finding {}", shown(found)),
         (Outcome::Fail, None) => format!("failed to {verb} {object}"),
     }
 }
 
-/// Describes an operation that records a DynamoDB request, as a clause without its subject: `sent`, a summary of the request, and
-/// its outcome, error or first returned item. `None` for any other operation.
-fn request_predicate(operation: &Operation<'_>) -> Option<String> {
-    let recorded = is_request(operation.f()).then(|| operation.invocation.value.parse::<Recorded>())?;
-    let response = operation.result().unwrap_or(&Value::Null);
-    let item = response.get("Item").or(response.get("Attributes")).or(response["Items"].get(0));
-    let outcome = match (operation.outcome(), response["Error"].as_str(), item) {
-        (Outcome::Info, ..) => ", with an indeterminate outcome".to_owned(),
-        (Outcome::Fail, ..) => ", which failed".to_owned(),
-        (_, Some(error), _) => format!(" and got {}", clipped(error)),
-        (_, None, None) if operation.f() != "GetItem" => String::new(),
-        (_, None, item) => format!(" and got {}", shown(item)),
-    };
-    Some(format!("sent {}{outcome}", recorded.ok()?.request.summary()))
+/// The end of a clause about a call: its outcome or, if it is `ok`, what it `got`.
+fn response(operation: &Operation<'_>, got: Option<String>) -> String {
+    match operation.outcome() {
+        Outcome::Ok => got.map(|got| format!(" and got {got}")).unwrap_or_default(),
+        Outcome::Info => ", with an indeterminate outcome".to_owned(),
+        Outcome::Fail => ", which failed".to_owned(),
+    }
 }
 
-/// Describes a call of a custom model, as a clause without its subject: `called`, the quoted name of the function, its argument
-/// if any, and its result or outcome.
-fn custom_predicate(operation: &Operation<'_>, call: CustomCall<'_>) -> String {
-    let with =
-        if call.argument.is_null() { String::new() } else { format!(" with {}", shown(Some(call.argument))) };
-    let outcome = match (operation.outcome(), call.result) {
-        (Outcome::Ok, None | Some(Value::Null)) => " and got nothing".to_owned(),
-        (Outcome::Ok, result) => format!(" and got {}", shown(result)),
-        (Outcome::Info, _) => ", with an indeterminate outcome".to_owned(),
-        (Outcome::Fail, _) => ", which failed".to_owned(),
-    };
-    format!("called `{}`{with}{outcome}", operation.f())
+/// The error or the first item in the response to a DynamoDB request. Only for a GetItem is a missing item worth saying.
+fn error_or_item(operation: &Operation<'_>) -> Option<String> {
+    let response = operation.result()?;
+    let item = response.get("Item").or(response.get("Attributes")).or(response["Items"].get(0));
+    let error = response["Error"].as_str().map(clipped);
+    error.or_else(|| (item.is_some() || operation.f() == "GetItem").then(|| shown(item)))
 }
 
 fn noun(operation: &Operation<'_>) -> String {
-    let argument = operation.argument();
-    match (operation.f(), argument) {
-        _ if is_read(operation) => "read".to_owned(),
-        ("txn", _) => "transaction".to_owned(),
-        ("write" | "put", Value::Null) => "delete".to_owned(),
-        ("cas", Value::Array(pair)) if pair.len() == 2 => match (&pair[0], &pair[1]) {
-            (_, Value::Null) => "conditional delete".to_owned(),
-            (Value::Null, new) => format!("conditional write of {}", shown(Some(new))),
-            (old, new) => format!("change from {} to {}", shown(Some(old)), shown(Some(new))),
-        },
-        ("transfer", _) => format!("transfer of {}", transfer(argument)),
-        (f @ ("dequeue" | "drain" | "acquire" | "release"), _) | (f, Value::Null) => f.to_owned(),
-        (f, _) => format!("{f} of {}", shown(Some(argument))),
+    let f = operation.f();
+    let of = |argument: &Value| match argument {
+        Value::Null => f.to_owned(),
+        _ => format!("{f} of {}", shown(Some(argument))),
+    };
+    match Action::of(operation) {
+        Action::Read | Action::ReadReplica => "read".to_owned(),
+        Action::Transaction(_) if f == TRANSACTION => "transaction".to_owned(),
+        Action::Write(Value::Null) => "delete".to_owned(),
+        Action::Cas { new: Value::Null, .. } => "conditional delete".to_owned(),
+        Action::Cas { required: Value::Null, new } => format!("conditional write of {}", shown(Some(new))),
+        Action::Cas { required, new } => {
+            format!("change from {} to {}", shown(Some(required)), shown(Some(new)))
+        }
+        transfer @ Action::Transfer { .. } => {
+            format!("transfer of {}", Phrase::of(operation, &transfer, None, &Shortened).object)
+        }
+        Action::Dequeue | Action::Drain | Action::Acquire(_) | Action::Release(_) => f.to_owned(),
+        Action::Custom(call) => of(call.argument),
+        _ => of(operation.argument()),
     }
 }
 
@@ -281,6 +250,14 @@ mod tests {
             assert!(clause.starts_with(expected), "{clause}");
         }
         assert_eq!(text.wrote(Op::Initial, &json!(4)), "the initial state was 4");
+    }
+
+    #[test]
+    fn the_reason_of_a_failed_transaction_is_not_taken_for_its_steps() {
+        let mut events = HistoryBuilder::new().invoke(0, "txn", json!([["w", "x", 1]])).fail(0).events();
+        events[1].value = json!(["conflict", 3]).into();
+        let history = History::new(&events).unwrap();
+        assert_eq!(predicate(&history.operations()[0]), r#"failed to commit [["w","x",1]]"#);
     }
 
     #[test]

@@ -12,7 +12,7 @@ use std::io::{self, Write};
 use growler_checker::history::{Event, Operation, Outcome, Process};
 use serde_json::{Map, Value};
 
-use crate::narrative::label;
+use crate::narrative::label::label;
 use crate::series::bucket_for;
 use crate::text::words::{clip, clipped, counted_up};
 pub use annotations::Annotations;

@@ -3,14 +3,10 @@
 //! That check compares a server's responses with a model of DynamoDB's API. A `Difference` has the expected and the actual
 //! value of one `Aspect`, or part, of a response.
 
-use growler_checker::api::{
-    Aspect, Call, Difference, KeySchema, Projection, Recorded, Request, Schema, Style,
-};
+use growler_checker::api::{Aspect, Call, Difference, KeySchema, Projection, Request, Schema, Style};
 use growler_checker::finding::Facts;
 use growler_checker::finding::facts::api::{ApiFacts, Counterexample, headline};
-use growler_checker::history::Operation;
-use growler_checker::history::payload::is_request;
-use serde::{Deserialize, Serialize};
+use serde::Serialize;
 use serde_json::Value;
 
 use crate::text::words::{clip, counted, displayed, unquoted};
@@ -24,20 +20,13 @@ pub(crate) fn counterexample(facts: &Facts) -> Option<&Counterexample> {
     Some(counterexample)
 }
 
-/// A short description of the request, for an operation of the workloads `api` and `api-concurrent`. Otherwise `None`.
-pub(super) fn summary(op: &Operation<'_>) -> Option<String> {
-    let recorded = is_request(op.f()).then(|| Recorded::deserialize(op.argument()))?;
-    Some(recorded.ok()?.request.summary())
-}
-
-/// A short description of the response, for an operation of the workloads `api` and `api-concurrent`. Otherwise `None`.
-pub(super) fn response(op: &Operation<'_>, chars_max: usize) -> Option<String> {
-    let response = op.result().filter(|_| is_request(op.f()))?;
+/// A short description of the response to the API call `f`, for an operation of the workloads `api` and `api-concurrent`.
+pub(super) fn response(f: &str, response: &Value, chars_max: usize) -> String {
     let length = |list: &Value| list.as_array().map(Vec::len);
     let pages = response["Reads"][0]["Pages"].as_array();
     let shown = ["Item", "Attributes", "Items", "Responses"].iter().find_map(|name| response.get(name));
     let shown = shown.map(|value| clip(&value.to_string(), chars_max));
-    Some(match (response["Error"].as_str(), shown, pages, length(&response["Records"])) {
+    match (response["Error"].as_str(), shown, pages, length(&response["Records"])) {
         (Some(error), None, ..) => format!("rejected with {}", clip(error, chars_max)),
         (Some(error), Some(item), ..) => format!("rejected with {} and {item}", clip(error, chars_max)),
         (None, Some(shown), ..) => format!("returned {shown}"),
@@ -46,9 +35,9 @@ pub(super) fn response(op: &Operation<'_>, chars_max: usize) -> Option<String> {
             format!("returned {} on {}", counted(items, "item"), counted(pages.len(), "page"))
         }
         (None, None, None, Some(records)) => format!("returned {}", counted(records, "record")),
-        _ if op.f() == "GetItem" => "found nothing".to_owned(),
+        _ if f == "GetItem" => "found nothing".to_owned(),
         _ => "ok".to_owned(),
-    })
+    }
 }
 
 /// The text of a counterexample: the tables, the requests, and the expected and actual response to the last request.

@@ -3,8 +3,8 @@
 //! A check cites such operations without a reason. One can often be inferred: the operation wrote what another cited
 //! operation observed, or observed what another one wrote. Otherwise it is shown "for comparison".
 
-use growler_checker::dynamodb::global_table::FINAL_READ;
-use growler_checker::history::{Operation, Outcome, REPLICA_READ};
+use growler_checker::finding::action::Action;
+use growler_checker::history::{Operation, Outcome};
 use serde_json::Value;
 
 use super::{returned, total};
@@ -32,7 +32,7 @@ fn relation(op: &Operation<'_>, other: &Operation<'_>) -> Option<String> {
             "read"
         } else if other.observed() == Some(value) {
             if other.outcome() == Outcome::Ok { "replaced" } else { "observed" }
-        } else if required(other) == Some(value) {
+        } else if Action::of(other).required() == Some(value) {
             "required"
         } else {
             return None;
@@ -53,22 +53,15 @@ fn relation(op: &Operation<'_>, other: &Operation<'_>) -> Option<String> {
 
 /// The value that the operation wrote or tried to write. JSON null for a delete.
 fn written<'a>(op: &Operation<'a>) -> Option<&'a Value> {
-    match (op.invocation.f.as_str(), &*op.invocation.value) {
-        ("write" | "add", value) => Some(value),
-        ("cas", Value::Array(pair)) => pair.get(1),
-        _ => None,
+    match Action::of(op) {
+        Action::Add(element) => Some(element),
+        action => action.written(),
     }
-}
-
-/// The value that a compare-and-set requires.
-fn required<'a>(op: &Operation<'a>) -> Option<&'a Value> {
-    op.invocation.value.as_array().filter(|_| op.invocation.f == "cas")?.first()
 }
 
 /// The result of a successful read.
 fn read_result<'a>(op: &Operation<'a>) -> Option<&'a Value> {
-    let is_read = ["read", FINAL_READ, REPLICA_READ].contains(&op.invocation.f.as_str());
-    returned(op).filter(|_| is_read)
+    returned(op).filter(|_| Action::of(op).is_read())
 }
 
 /// Whether a result is this value, or a list that contains it.

@@ -21,6 +21,7 @@ use serde::Serialize;
 
 use super::axis::{TimeTick, rounded};
 use crate::analysis::finding_context::title;
+use crate::narrative::label::{Label, is_of_bank};
 use crate::narrative::{Step, Story};
 use contradiction::Contradiction;
 use upright::Upright;
@@ -147,6 +148,7 @@ pub(super) fn draw(
     run_end_ns: u64,
 ) -> Picture {
     let contradiction = contradiction::describe(anomaly, facts, details, story);
+    let label = Label { with_key: false, is_of_bank: is_of_bank(anomaly, facts) };
     let is_needed = |step: &Step<'_>| {
         let index = step.op.index;
         step.proof || contradiction.iter().any(|found| found.culprit == index || found.cited.contains(&index))
@@ -156,7 +158,7 @@ pub(super) fn draw(
     let centre = shown.steps.iter().rfind(|step| step.proof).map_or(0, |step| step.op.index);
     // While the picture is too wide, drop the context operation that is farthest from the end of the proof.
     loop {
-        let picture = lay_out(&shown, contradiction.as_ref(), run_end_ns);
+        let picture = lay_out(&shown, contradiction.as_ref(), label, run_end_ns);
         let context = shown.steps.iter().enumerate().filter(|(_, step)| !step.proof);
         match context.max_by_key(|(_, step)| step.op.index.abs_diff(centre)) {
             Some((farthest, _)) if picture.width > WIDTH_MAX && shown.steps.len() > 1 => {
@@ -167,8 +169,13 @@ pub(super) fn draw(
     }
 }
 
-fn lay_out(story: &Story<'_>, contradiction: Option<&Contradiction>, run_end_ns: u64) -> Picture {
-    let (names, mut bars) = lanes(story);
+fn lay_out(
+    story: &Story<'_>,
+    contradiction: Option<&Contradiction>,
+    label: Label,
+    run_end_ns: u64,
+) -> Picture {
+    let (names, mut bars) = lanes(story, label);
     let step_of = |index: u64| story.steps.iter().position(|step| step.op.index == index);
     let culprit = contradiction.and_then(|found| step_of(found.culprit));
     let arrows = contradiction.iter().flat_map(|found| &found.arrows);
@@ -223,7 +230,7 @@ fn lay_out(story: &Story<'_>, contradiction: Option<&Contradiction>, run_end_ns:
 ///
 /// Each client with an operation in the proof gets its own lane, in the order of their first operations. The other
 /// clients share the last lanes.
-fn lanes(story: &Story<'_>) -> (Vec<String>, Vec<(usize, Bar)>) {
+fn lanes(story: &Story<'_>, label: Label) -> (Vec<String>, Vec<(usize, Bar)>) {
     let steps = &story.steps;
     let has_proof = |session| steps.iter().any(|step| step.proof && step.op.session() == session);
     let with_keys = steps.iter().any(|step| step.op.key() != steps[0].op.key());
@@ -248,14 +255,13 @@ fn lanes(story: &Story<'_>) -> (Vec<String>, Vec<(usize, Bar)>) {
                 lanes.len() - 1
             });
             lanes[lane].1 = op.ret.unwrap_or(usize::MAX);
-            bars.insert(i, (lane, bar(step, detail, own_client)));
+            bars.insert(i, (lane, bar(step, call::title(op, label), detail, own_client)));
         }
     }
     (lanes.into_iter().map(|(name, _)| name).collect(), bars.into_values().collect())
 }
 
-fn bar(step: &Step<'_>, detail: String, client: String) -> Bar {
-    let label = call::title(&step.op);
+fn bar(step: &Step<'_>, label: String, detail: String, client: String) -> Bar {
     let width = (text_width(&label) + PADDING).max(text_width(&detail) * 0.88 + 20.0);
     Bar {
         x: 0.0,

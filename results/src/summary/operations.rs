@@ -1,25 +1,22 @@
 //! The evidence of a finding in a history: a row for each operation, with its time, client, node, call and outcome.
 
-use growler_checker::anomaly::{WRONG_TOTAL, admits};
-use growler_checker::dynamodb::global_table::FINAL_READ;
 use growler_checker::finding::Facts;
+use growler_checker::finding::action::Action;
 use growler_checker::finding::citations::cited_operations;
 use growler_checker::finding::facts::register::RegisterFacts;
 use growler_checker::finding::wording::who;
-use growler_checker::history::payload::CustomCall;
-use growler_checker::history::{INDEX_READ, Operation, Outcome, POLL, REPLICA_READ, is_transaction};
+use growler_checker::history::{Operation, Outcome};
 use growler_checker::verdict::Anomaly;
 use serde_json::Value;
 
 use crate::analysis::finding_context::missed_write;
 use crate::files::contents::Contents;
-use crate::narrative::{brief, label, returned, total};
-use crate::text::words::{LABEL_CHARS_MAX, clip, clipped, counted, seconds, unquoted};
+use crate::narrative::label::{Label, brief, is_of_bank};
+use crate::narrative::returned;
+use crate::text::words::{clipped, counted, seconds};
 
 /// The most operations shown. The wrong response, and the operation that it contradicts, are always among them.
 const ROWS_MAX: usize = 6;
-
-const CALL_CHARS_MAX: usize = 56;
 
 pub(super) struct Excerpt {
     pub(super) rows: Vec<Vec<String>>,
@@ -62,12 +59,10 @@ pub(super) fn excerpt(contents: &Contents<'_>, check: &str, anomaly: &Anomaly) -
     let roles = Roles::of(contents, check, anomaly);
     let shown = selected(contents, anomaly, &roles);
 
-    // Results of early releases have no facts.
-    let is_of_bank =
-        matches!(contents.facts(check, anomaly), Facts::Bank(_)) || admits(WRONG_TOTAL, &anomaly.kind);
+    let is_of_bank = is_of_bank(anomaly, contents.facts(check, anomaly));
     let mut rows = Vec::new();
     for op in &shown {
-        let call = snapshot(op).filter(|_| is_of_bank).unwrap_or_else(|| call(op, anomaly));
+        let call = Label { with_key: needs_key(op, anomaly), is_of_bank }.of(op);
         let mut cells = vec![start(op, contents.has_times()), who(op), location(op), call];
         let notes: Vec<_> = outcome(op).into_iter().chain(remark(op, &shown, &roles)).collect();
         cells.push(notes.join("  "));
@@ -138,83 +133,15 @@ fn location(op: &Operation<'_>) -> String {
     clipped(&names.join(" "))
 }
 
-/// Formats the call: `PutItem 2427`, `GetItem → 2347`. If no API call was recorded, the operation's function is used
-/// instead.
-fn call(op: &Operation<'_>, anomaly: &Anomaly) -> String {
+/// Whether the row of an operation must name its key.
+fn needs_key(op: &Operation<'_>, anomaly: &Anomaly) -> bool {
     // A call on several items is recorded as one operation for each. Name the key, or `Query → nothing` would suggest
     // that the whole Query was empty.
     let is_one_of_many = matches!(op.api(), Some("Query" | "Scan" | "BatchGetItem" | "BatchWriteItem"));
-    let other_key = op.key().filter(|key| is_one_of_many || Some(*key) != anomaly.key.as_ref());
-    let key = other_key.map(|key| format!(" {}", clipped(&key.to_string()))).unwrap_or_default();
-    let name = op.api().unwrap_or(op.f());
-
-    let text = match (arguments(op), op.api()) {
-        (Some(arguments), _) => format!("{name}{key} {arguments}"),
-        (None, Some(api)) => format!("{api}{key}: {}", label(op)),
-        (None, None) if key.is_empty() => label(op),
-        (None, None) => format!("{} on{key}", label(op)),
-    };
-    clip(text.trim_end(), CALL_CHARS_MAX)
+    is_one_of_many || op.key() != anomaly.key.as_ref()
 }
 
-/// Formats a read of bank balances by their total, `TransactGetItems → a total of 2495`, if they are too long for a row.
-/// `None` for a shorter result and for any other operation.
-fn snapshot(op: &Operation<'_>) -> Option<String> {
-    let balances = returned(op).filter(|value| is_read(op) && value.to_string().len() > LABEL_CHARS_MAX)?;
-    Some(format!("{} → a total of {}", op.api().unwrap_or(op.f()), total(balances)?))
-}
-
-/// The text after the call's name in the row of a read, a write or a transaction: `→ 12`, `17 if 12`. `None` for other
-/// operations.
-fn arguments(op: &Operation<'_>) -> Option<String> {
-    if CustomCall::of_operation(op).is_some() {
-        return None;
-    }
-    let is_delete_call = op.api() == Some("DeleteItem");
-    match (op.f(), op.argument()) {
-        (INDEX_READ | POLL, _) if op.api().is_some() => Some(String::new()),
-        ("read" | FINAL_READ | REPLICA_READ, _) => {
-            Some(returned(op).map(|value| format!("→ {}", brief(value))).unwrap_or_default())
-        }
-        ("write", Value::Null) if is_delete_call => Some(String::new()),
-        ("write", value) => Some(brief(value)),
-        ("cas", Value::Array(pair)) if pair.len() == 2 => {
-            let condition = if pair[0].is_null() { "absent".to_owned() } else { brief(&pair[0]) };
-            let value = if is_delete_call { String::new() } else { format!("{} ", brief(&pair[1])) };
-            Some(format!("{value}if {condition}"))
-        }
-        (_, argument) if is_transaction(argument) => steps(returned(op).unwrap_or(argument), op.outcome()),
-        _ => None,
-    }
-}
-
-/// Formats a transaction's steps: `r(1) = [4, 5], append(2, 7)`. `None` unless the value is a list of steps.
-fn steps(value: &Value, outcome: Outcome) -> Option<String> {
-    let mut steps = Vec::new();
-    for step in value.as_array()? {
-        let [function, key, value] = step.as_array()?.as_slice() else { return None };
-        let key = unquoted(key);
-        steps.push(match function.as_str()? {
-            "r" | "read" if outcome != Outcome::Ok => format!("r({key})"),
-            "r" | "read" => format!("r({key}) = {}", list_end(value)),
-            write => format!("{write}({key}, {})", brief(value)),
-        });
-    }
-    Some(steps.join(", "))
-}
-
-/// Formats only the last elements of a list, since appends change only its end.
-fn list_end(value: &Value) -> String {
-    const SHOWN: usize = 2;
-    let Some(elements) = value.get("last").unwrap_or(value).as_array() else { return brief(value) };
-
-    let length = value["length"].as_u64().unwrap_or(0).max(elements.len() as u64);
-    let last: Vec<_> = elements[elements.len().saturating_sub(SHOWN)..].iter().map(brief).collect();
-    let earlier = if length > last.len() as u64 { "…, " } else { "" };
-    format!("[{earlier}{}]", last.join(", "))
-}
-
-/// The text of an operation's outcome. `None` for a successful read, because `call` already shows its result.
+/// The text of an operation's outcome. `None` for a successful read, because its label already shows its result.
 fn outcome(op: &Operation<'_>) -> Option<String> {
     let error = op.completion.and_then(|end| end.error_name()).map(|name| format!(" ({})", clipped(name)));
     let error = error.unwrap_or_default();
@@ -231,7 +158,7 @@ fn outcome(op: &Operation<'_>) -> Option<String> {
 }
 
 fn is_read(op: &Operation<'_>) -> bool {
-    matches!(op.f(), "read" | FINAL_READ | REPLICA_READ) && CustomCall::of_operation(op).is_none()
+    Action::of(op).is_read()
 }
 
 /// The `←` remark for `op` if it is a wrong response, or a write that a replica missed, and otherwise `None`. It names
@@ -295,10 +222,5 @@ fn write_name(write: &Operation<'_>) -> String {
 
 /// The value that an operation wrote to a register. JSON null for a delete.
 fn written<'h>(op: &Operation<'h>) -> Option<&'h Value> {
-    match op.f() {
-        _ if CustomCall::of_operation(op).is_some() => None,
-        "write" => Some(op.argument()),
-        "cas" => op.argument().get(1),
-        _ => None,
-    }
+    Action::of(op).written()
 }

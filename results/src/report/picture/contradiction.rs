@@ -5,8 +5,8 @@
 
 use growler_checker::anomaly::descriptor::Descriptor;
 use growler_checker::anomaly::{self, admits, dynamodb};
-use growler_checker::dynamodb::global_table::FINAL_READ;
 use growler_checker::finding::Facts;
+use growler_checker::finding::action::Action;
 use growler_checker::finding::details::Details;
 use growler_checker::finding::facts::log::{LogFacts, Sighting};
 use growler_checker::finding::facts::object::ObjectFacts;
@@ -82,8 +82,8 @@ fn applied<'h>(op: &Operation<'h>) -> Option<&'h Value> {
 /// A phrase for how `op` observed `value`: `returned 12`, `returned 12 as the old value`, `found no item`, or
 /// `passed its condition (value = 12)`.
 fn showed(op: &Operation<'_>, value: &Value) -> String {
-    match (op.f(), op.observed()) {
-        ("read" | FINAL_READ, _) => format!("returned {}", text(value)),
+    match (Action::of(op), op.observed()) {
+        (Action::Read, _) => format!("returned {}", text(value)),
         (_, Some(Value::Null)) => "found no item".to_owned(),
         (_, Some(_)) => format!("returned {} as the old value", text(value)),
         (_, None) => format!("passed its condition ({})", condition(value)),
