@@ -193,22 +193,12 @@ pub(crate) fn no_thread(error: &std::io::Error) -> String {
     }
 }
 
-/// Reads `500MB`, `1.5GiB` or `2g`. A single letter is a power of 1024, as in Docker and Java.
+/// Reads `500MB` or `1.5GiB`. A bare number is rejected, since its author hardly meant bytes.
 pub(crate) fn size(text: &str) -> Result<u64, String> {
-    growler_results::text::values::check_commas(text)?;
-    let bytes = || {
-        let (number, unit) = text.split_at(text.find(char::is_alphabetic)?);
-        let unit = unit.to_ascii_lowercase();
-        let (prefix, suffix) = unit.split_at_checked(1)?;
-        let power = i32::try_from("kmgt".find(prefix)?).ok()? + 1;
-        let base: f64 = match suffix {
-            "b" => 1000.0,
-            "" | "i" | "ib" => 1024.0,
-            _ => return None,
-        };
-        Some((growler_results::text::values::number(number)? * base.powi(power)) as u64)
-    };
-    bytes().filter(|&bytes| bytes > 0).ok_or_else(|| "expected a size such as 500MB or 4GiB".to_owned())
+    let bytes = text.parse::<bytesize::ByteSize>().ok().map(|size| size.as_u64());
+    bytes
+        .filter(|&bytes| bytes > 0 && text.contains(char::is_alphabetic))
+        .ok_or_else(|| "expected a size such as 500MB or 4GiB".to_owned())
 }
 
 #[cfg(test)]
@@ -218,11 +208,11 @@ mod tests {
     #[test]
     fn a_size_needs_a_unit() {
         for (text, bytes) in
-            [("500MB", 500_000_000), ("1.5 GiB", 3 << 29), ("2g", 2 << 30), ("64Mi", 64 << 20)]
+            [("500MB", 500_000_000), ("1.5 GiB", 3 << 29), ("2g", 2_000_000_000), ("64Mi", 64 << 20)]
         {
             assert_eq!(size(text), Ok(bytes), "{text}");
         }
-        for text in ["", "500", "MB", "0MB", "-1GB", "1XB", "1MBs", "1ü", "nanMB"] {
+        for text in ["", "500", "MB", "0MB", "-1GB", "1XB", "1MBs", "1ü", "nanMB", "1,500MB"] {
             assert!(size(text).is_err(), "{text}");
         }
     }

@@ -130,9 +130,7 @@ fn nothing_of_another_user_is_touched_or_stops_a_run() {
         ln -s "$PRECIOUS" growler-{ONE}
         cd ../runs
         ln -s "$PRECIOUS" latest
-        for name in latest test.json; do ln -s "$PRECIOUS/kept" .$name.{pid}.0.tmp; done
-        "#,
-        pid = growler.id()
+        "#
     ));
     let (home, tmp, latest) =
         (machine.inventory("home"), machine.inventory("tmp"), machine.at("runs/latest").read_link().unwrap());

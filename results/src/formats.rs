@@ -25,7 +25,7 @@ mod perfetto;
 mod porcupine;
 mod values;
 
-use std::io::BufRead;
+use std::io::{BufRead, Cursor, Read};
 use std::path::Path;
 
 use serde::Serialize;
@@ -34,7 +34,8 @@ pub use export::{ExportError, ExportOptions, Exported, export, export_annotated}
 pub use perfetto::Annotations;
 
 use crate::history::limits::{Allowance, Limits};
-use crate::history::{BOM, ReadError, ReadHistory, Source, read_lines, skip_bom};
+use crate::history::{ReadError, ReadHistory, Source, read_lines};
+use crate::text::encoding::decoded;
 use edn::ParseError;
 use jepsen_edn::Dialect;
 use porcupine::LineFormat;
@@ -172,11 +173,15 @@ impl Format {
 /// [`ReadError`] when the file is missing or malformed.
 pub fn read(path: &Path, format: Option<Format>) -> Result<(Format, ReadHistory), ReadError> {
     let mut input = Input::open(path, format)?;
-    let history = read_from(&mut input.source.text, &input.source.file, input.parser)
+    let Source { text, file, .. } = &mut input.source;
+    let history = read_within(text, file, input.parser, &mut Limits::NONE.whole())
         .map_err(|error| input.with_advice(error))?;
     let is_packed = input.source.compressed && input.format == Format::Jsonl;
     Ok((if is_packed { Format::JsonlZst } else { input.format }, history))
 }
+
+/// How much of a history decides its format.
+const HEAD_BYTES: u64 = 64 << 10;
 
 /// An open history, and its format.
 struct Input {
@@ -191,11 +196,13 @@ struct Input {
 impl Input {
     fn open(path: &Path, given: Option<Format>) -> Result<Self, ReadError> {
         let mut source = Source::open(path)?;
-        let (guessed, is_strange) = match source.text.fill_buf() {
-            Ok(head) => (guess(head, &source.file), !head.trim_ascii_start().starts_with(b"{")),
+        let mut head = Vec::new();
+        let (guessed, is_strange) = match (&mut source.text).take(HEAD_BYTES).read_to_end(&mut head) {
             // Too truncated to decompress anything. The reader reports that.
-            Err(_) => (Format::Jsonl, false),
+            Err(_) if head.is_empty() => (Format::Jsonl, false),
+            _ => (guess(&head, &source.file), !head.trim_ascii_start().starts_with(b"{")),
         };
+        source.text = Box::new(Cursor::new(head).chain(source.text));
         Ok(Self {
             source,
             format: given.unwrap_or(guessed),
@@ -217,18 +224,17 @@ impl Input {
 /// # Errors
 /// [`ReadError`] when they are malformed.
 pub fn read_from(input: impl BufRead, file: &Path, format: Format) -> Result<ReadHistory, ReadError> {
-    read_within(input, file, format, &mut Limits::NONE.whole())
+    read_within(decoded(input), file, format, &mut Limits::NONE.whole())
 }
 
-/// Reads a history from uncompressed bytes, and keeps only the events that fit in the memory budget `allowance`. JSON Lines
+/// Reads a history from UTF-8 text, and keeps only the events that fit in the memory budget `allowance`. JSON Lines
 /// ignore the budget. `file` names the input in errors.
 fn read_within(
-    mut input: impl BufRead,
+    input: impl BufRead,
     file: &Path,
     format: Format,
     allowance: &mut Allowance,
 ) -> Result<ReadHistory, ReadError> {
-    skip_bom(&mut input);
     let size = || file.metadata().map_or(0, |file| file.len());
     match format {
         Format::Jsonl | Format::JsonlZst => read_lines(file, input).map(collect::number_json_names),
@@ -262,16 +268,15 @@ fn guess(head: &[u8], file: &Path) -> Format {
         Some("log") => Format::PorcupineEtcd,
         _ => Format::Jsonl,
     };
-    let text = head.strip_prefix(&BOM).unwrap_or(head);
-    let mut ink = text.iter().copied().filter(|byte| !byte.is_ascii_whitespace() && *byte != b',');
+    let mut ink = head.iter().copied().filter(|byte| !byte.is_ascii_whitespace() && *byte != b',');
     match (ink.next(), ink.next(), ink.next()) {
         (None, ..) => by_name,
         (Some(b'{'), Some(b'"' | b'}'), _) => Format::Jsonl,
         (Some(b'['), Some(b'{'), Some(b'"')) => Format::JsonArray,
-        (Some(b'{' | b'[' | b'(' | b'#' | b';'), ..) if by_name != Format::PorcupineEtcd => edn_dialect(text),
-        _ if porcupine::LOGGERS.iter().any(|logger| contains(text, logger)) => Format::PorcupineEtcd,
-        _ if is_jepsen_txt(text) => Format::JepsenTxt,
-        (Some(b'{' | b'[' | b'(' | b'#' | b';'), ..) => edn_dialect(text),
+        (Some(b'{' | b'[' | b'(' | b'#' | b';'), ..) if by_name != Format::PorcupineEtcd => edn_dialect(head),
+        _ if porcupine::LOGGERS.iter().any(|logger| contains(head, logger)) => Format::PorcupineEtcd,
+        _ if is_jepsen_txt(head) => Format::JepsenTxt,
+        (Some(b'{' | b'[' | b'(' | b'#' | b';'), ..) => edn_dialect(head),
         _ => by_name,
     }
 }

@@ -28,7 +28,7 @@ pub use order::{Contradiction, Order};
 pub use read_error::ReadError;
 pub use reader::{ReadHistory, read_history};
 pub(crate) use reader::{fill_indexes_and_times, read_blocks, read_lines, reason};
-pub(crate) use source::{BOM, EVENT_BYTES_MAX, Source, TOO_LONG, skip_bom};
+pub(crate) use source::{EVENT_BYTES_MAX, Source, TOO_LONG};
 pub use writer::{RecordError, Recorder, Written};
 
 #[allow(deprecated)]

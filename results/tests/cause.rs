@@ -216,8 +216,7 @@ fn log_text_stays_text_and_loses_its_secrets() {
         b"torn",
     ];
     log(&run, "n1", lines.map(|line| (5_000, line)));
-    let shown =
-        ["n1 red \u{fffd}\\u0007 &lt;img src=x&gt; 5.000 s", "dial http://host/ ", "db://…", "n1 torn"];
+    let shown = ["n1 red \u{fffd} &lt;img src=x&gt; 5.000 s", "dial http://host/ ", "db://…", "n1 torn"];
     assert_in_order(&cause(&run), &shown);
     assert!(!page(&run).contains("hunter2"));
 }

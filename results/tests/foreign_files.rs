@@ -78,11 +78,15 @@ fn a_mark_before_the_text_changes_nothing() {
         let path = folder.path().join("history");
         fs::write(&path, &text).unwrap();
         let expected = read(&path, None).unwrap();
-        fs::write(&path, format!("\u{feff}{text}")).unwrap();
-        let (format, history) = read(&path, None).unwrap();
-        assert_eq!((format, &history.events), (expected.0, &expected.1.events), "{text}");
-        if format == Format::Jsonl {
-            assert_eq!(read_history(&path).unwrap().events, history.events);
+        let marked = format!("\u{feff}{text}");
+        let utf16 = |encode: fn(u16) -> [u8; 2]| Vec::from_iter(marked.encode_utf16().flat_map(encode));
+        for bytes in [marked.clone().into_bytes(), utf16(u16::to_le_bytes), utf16(u16::to_be_bytes)] {
+            fs::write(&path, bytes).unwrap();
+            let (format, history) = read(&path, None).unwrap();
+            assert_eq!((format, &history.events), (expected.0, &expected.1.events), "{text}");
+            if format == Format::Jsonl {
+                assert_eq!(read_history(&path).unwrap().events, history.events);
+            }
         }
     }
 }
@@ -107,7 +111,6 @@ fn what_is_no_text_is_refused_with_what_to_do() {
         (b"\xfd7zXZ\0", "unxz"),
         (b"BZh9", "bunzip2"),
         (b"PK\x03\x04", "extract the history first"),
-        (b"\xff\xfe{\0", "iconv"),
         (b"JEPSEN\0\0", "history.edn"),
     ] {
         let path = folder.path().join("history");

@@ -144,6 +144,16 @@ fn json_files_are_replaced_whole_and_read_back() {
 }
 
 #[test]
+fn a_replaced_file_has_the_permissions_of_any_new_file() {
+    let out = tempfile::tempdir().unwrap();
+    let run = RunFolder::create(out.path(), "register", moment("2026-11-21T03:04:05Z")).unwrap();
+    run.write_json(&run.plan_json(), &PlanFile::default()).unwrap();
+    fs::write(run.test_json(), "{}").unwrap();
+    let mode = |path: &Path| path.metadata().unwrap().mode();
+    assert_eq!(mode(&run.plan_json()), mode(&run.test_json()));
+}
+
+#[test]
 fn files_of_older_growlers_are_read_and_those_of_newer_ones_refused() {
     let out = tempfile::tempdir().unwrap();
     let run = RunFolder::create(out.path(), "t", moment("2026-11-21T03:04:05Z")).unwrap();

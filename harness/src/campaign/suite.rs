@@ -118,7 +118,7 @@ pub(crate) fn read(path: &Path, overrides: Overrides) -> anyhow::Result<Ready> {
     let file = File::open(path).with_context(|| name.clone())?;
     file.take(BYTES_MAX + 1).read_to_end(&mut bytes).with_context(|| name.clone())?;
     anyhow::ensure!(bytes.len() as u64 <= BYTES_MAX, "{name}: a suite file cannot exceed 1 MiB");
-    let text = decode_text(bytes).with_context(|| name.clone())?;
+    let text = decode_text(&bytes).with_context(|| name.clone())?;
     parse_with(&name, &text, overrides)
 }
 

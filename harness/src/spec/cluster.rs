@@ -283,7 +283,8 @@ impl ClusterFile {
             return Err(starter::print_draft(path));
         }
         let option = || format!("--cluster {}", path.display());
-        let text = decode_text(std::fs::read(path).with_context(option)?).with_context(option)?;
+        let bytes = std::fs::read(path).with_context(option)?;
+        let text = decode_text(&bytes).with_context(option)?;
         Self::parse(path, &text, vars)
     }
 

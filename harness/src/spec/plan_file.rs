@@ -54,7 +54,7 @@ impl PlanFile {
         }
 
         let bytes = std::fs::read(path).with_context(|| format!("--plan {}", path.display()))?;
-        let text = &decode_text(bytes).with_context(|| format!("{} is not a fault plan", path.display()))?;
+        let text = &decode_text(&bytes).with_context(|| format!("{} is not a fault plan", path.display()))?;
         let written: Value = serde_json::from_str(text).unwrap_or_default();
         let stored: StoredPlan = serde_json::from_str(text).with_context(|| {
             let unit = if written.is_object() && written["scenarios"].is_null() {

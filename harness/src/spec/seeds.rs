@@ -1,6 +1,9 @@
 //! Named random streams, all derived from the run's seed. A stream depends only on its name, so a new consumer never changes
 //! what the others draw.
 
+use std::hash::Hasher;
+
+use fnv::FnvHasher;
 use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
 
@@ -20,11 +23,10 @@ impl Seeds {
 
     pub(crate) fn stream(&self, name: &str) -> u64 {
         // FNV-1a over the name picks one of ChaCha8's independent streams.
-        let id = name.bytes().fold(0xcbf2_9ce4_8422_2325_u64, |hash, byte| {
-            (hash ^ u64::from(byte)).wrapping_mul(0x0000_0100_0000_01b3)
-        });
+        let mut id = FnvHasher::default();
+        id.write(name.as_bytes());
         let mut rng = ChaCha8Rng::seed_from_u64(self.root);
-        rng.set_stream(id);
+        rng.set_stream(id.finish());
         rng.random()
     }
 }
@@ -37,6 +39,14 @@ pub(crate) fn any_seed() -> u64 {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_stream_is_picked_by_the_fnv_1a_hash_of_its_name() {
+        let mut rng = ChaCha8Rng::seed_from_u64(1);
+        // A test vector of FNV-1a.
+        rng.set_stream(0x8594_4171_f739_67e8);
+        assert_eq!(Seeds::new(1).stream("foobar"), rng.random::<u64>());
+    }
 
     #[test]
     fn streams_differ_by_name_and_seed_and_repeat() {

@@ -354,8 +354,3 @@ fn escape(text: &str) -> String {
 fn unescape(text: &str) -> String {
     text.replace("$$", "$")
 }
-
-/// Quotes a word for `sh`.
-fn quote(word: &str) -> String {
-    format!("'{}'", word.replace('\'', "'\\''"))
-}

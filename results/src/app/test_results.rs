@@ -5,10 +5,10 @@ use std::io::Read;
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
+use encoding_rs::{Encoding, UTF_8};
 use quick_xml::Reader;
 use quick_xml::events::{BytesStart, Event};
 
-use crate::text::encoding::decode_text;
 use crate::text::words::clip;
 
 const FILE_BYTES_MAX: u64 = 64 << 20;
@@ -102,8 +102,14 @@ fn text_of(path: &Path) -> Result<String, String> {
     if read.map_err(|error| error.to_string())? as u64 > FILE_BYTES_MAX {
         return Err("it is larger than 64 MiB".to_owned());
     }
-    // Other files are usually Latin-1, whose bytes are code points.
-    Ok(decode_text(bytes).unwrap_or_else(|other| other.as_bytes().iter().copied().map(char::from).collect()))
+    // Invalid bytes, as in a test's captured output, are replaced, so that they do not hide the results.
+    Ok(declared_encoding(&bytes).unwrap_or(UTF_8).decode(&bytes).0.into_owned())
+}
+
+/// The encoding that an XML declaration names. One that could be read as ASCII is not in UTF-16, whatever it says.
+fn declared_encoding(xml: &[u8]) -> Option<&'static Encoding> {
+    let Ok(Event::Decl(declaration)) = Reader::from_reader(xml).read_event() else { return None };
+    Encoding::for_label(&declaration.encoding()?.ok()?).map(Encoding::output_encoding)
 }
 
 /// Parses the test cases of a JUnit document. Returns `None` for a complete XML document of another kind, and an error for
@@ -222,10 +228,19 @@ mod tests {
         let path = directory.path().join("report.xml");
         let utf16 =
             |encode: fn(u16) -> [u8; 2]| format!("\u{feff}{XML}").encode_utf16().flat_map(encode).collect();
-        let latin1 = XML.chars().map(|c| u8::try_from(c).unwrap()).collect();
+        let declared = |name: &str| XML.replace("?>", &format!(r#" encoding="{name}"?>"#));
+        let latin1 = declared("ISO-8859-1").chars().map(|c| u8::try_from(c).unwrap()).collect();
         let with_bom = format!("\u{feff}{}", XML.replace('\n', "\r\n")).into();
-        let encodings: [Vec<u8>; 5] =
-            [XML.into(), with_bom, utf16(u16::to_le_bytes), utf16(u16::to_be_bytes), latin1];
+        let with_noise = [XML.as_bytes(), b"<!-- \xff -->"].concat();
+        let encodings: [Vec<u8>; 7] = [
+            XML.into(),
+            with_bom,
+            utf16(u16::to_le_bytes),
+            utf16(u16::to_be_bytes),
+            latin1,
+            declared("utf-16").into(),
+            with_noise,
+        ];
         let expected = [
             ("shop: passes", TestOutcome::Passed),
             ("shop: café & bar", failed("no", "x <\n&y")),

@@ -52,8 +52,8 @@ pub(crate) fn read(directory: &Path, end_ns: u64, notes: &mut Vec<String>) -> Ve
 
 fn parse(bytes: &[u8], end_ns: u64, notes: &mut Vec<String>) -> Vec<Tenure> {
     let mut is_cut = bytes.len() as u64 == BYTES_MAX;
-    let text = String::from_utf8_lossy(bytes).replace("\r\n", "\n");
-    let lines = text.trim_start_matches('\u{feff}').split(['\n', '\r']).zip(1_u64..);
+    let text = encoding_rs::UTF_8.decode(bytes).0.replace("\r\n", "\n");
+    let lines = text.split(['\n', '\r']).zip(1_u64..);
     let mut tenures: Vec<Tenure> = Vec::new();
     // The current claims, with their indexes in `tenures`.
     let mut current: BTreeMap<Claim, usize> = BTreeMap::new();

@@ -200,7 +200,7 @@ const NOTABLE: [&str; 9] =
 pub(crate) struct Line {
     /// Its byte range in the log, as far as it was read.
     pub(crate) bytes: Range<u64>,
-    /// The text without terminal escape sequences. It is not redacted.
+    /// The text without terminal escape sequences and control codes. It is not redacted.
     raw: String,
     is_cut: bool,
 }
@@ -208,8 +208,8 @@ pub(crate) struct Line {
 impl Line {
     fn new(start: u64, bytes: &[u8]) -> Self {
         let kept = &bytes[..bytes.len().min(LINE_BYTES_MAX)];
-        let text = String::from_utf8_lossy(kept);
-        let raw = without_escape_sequences(text.trim_start_matches('\u{feff}').trim_end());
+        let (text, _) = encoding_rs::UTF_8.decode_with_bom_removal(kept);
+        let raw = anstream::adapter::strip_str(text.trim_end()).to_string();
         Self { bytes: start..start + bytes.len() as u64, raw, is_cut: kept.len() == LINE_BYTES_MAX }
     }
 
@@ -251,17 +251,6 @@ impl Line {
     }
 }
 
-/// Removes colours and other control sequences (`ESC [ … letter`). Any other escape is made visible later.
-fn without_escape_sequences(text: &str) -> String {
-    let mut pieces = text.split("\u{1b}[");
-    let mut plain = pieces.next().unwrap_or_default().to_owned();
-    for piece in pieces {
-        let rest = piece.trim_start_matches(|c| matches!(c, ' '..='?'));
-        plain.push_str(rest.strip_prefix(|c| matches!(c, '@'..='~')).unwrap_or(piece));
-    }
-    plain
-}
-
 /// `node.times`: lines `NS BYTES`, each giving the log's length at a time on the run's clock.
 #[derive(Debug, Default)]
 pub(crate) struct Times {
@@ -275,7 +264,6 @@ impl Times {
     fn read(mut file: impl Read, log_size: u64) -> io::Result<Self> {
         let mut bytes = Vec::new();
         file.read_to_end(&mut bytes)?;
-        let bytes = bytes.strip_prefix("\u{feff}".as_bytes()).unwrap_or(&bytes);
         let mut times = Self::default();
         for line in bytes.split(|byte| matches!(byte, b'\n' | b'\r')).map(<[u8]>::trim_ascii) {
             let (last_ns, last_length) = times.entries.last().copied().unwrap_or_default();

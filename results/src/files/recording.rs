@@ -23,7 +23,7 @@ use super::test_file::TestFile;
 use crate::history::limits::{Allowance, Limits};
 use crate::history::long::{Excerpt, LongHistory, Operations, WriteError, Writer};
 use crate::history::requests::Clients;
-use crate::history::{ReadError, Source, read_blocks, skip_bom};
+use crate::history::{ReadError, Source, read_blocks};
 use crate::verdict::{Outcomes, Results};
 
 /// How many of a history's first events are used to predict which checks it needs.
@@ -127,8 +127,7 @@ impl Recording {
     /// # Errors
     /// If it is malformed, or its temporary file fails.
     pub fn read(path: &Path, reading: Reading<'_>) -> Result<Self, RecordingError> {
-        let mut source = Source::open(path)?;
-        skip_bom(&mut source.text);
+        let source = Source::open(path)?;
         let mut intake = Intake::new(&source.file, reading);
         let warnings = read_blocks(&source.file, source.text, reading.limits, &mut |block, expected| {
             if intake.writer.is_none() && intake.events.is_empty() {

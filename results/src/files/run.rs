@@ -24,15 +24,16 @@ use std::fs;
 use std::io::{self, Read, Write};
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicU64, Ordering};
 
 use growler_checker::history::{Full, Room};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
+use tempfile::NamedTempFile;
 
 use crate::files::schema::{SCHEMA, Versioned, too_new};
 use crate::files::write_permit::if_permitted;
 use crate::text::advice;
+use crate::text::encoding::decode_text;
 use crate::text::escape::json_file;
 use crate::text::values::is_name_character;
 use crate::verdict::Verdict;
@@ -287,11 +288,11 @@ pub fn read_json<T: DeserializeOwned>(path: &Path) -> Result<Option<T>, RunError
         Err(e) if e.kind() == io::ErrorKind::NotFound => return Ok(None),
         Err(e) => return Err(io_error("read", path)(e)),
     }
-    // Editors on Windows add a byte order mark.
-    let bytes = bytes.strip_prefix("\u{feff}".as_bytes()).unwrap_or(&bytes);
     if bytes.len() as u64 > JSON_BYTES_MAX {
         return Err(malformed("it exceeds the 32 MiB limit for run files other than the history".to_owned()));
     }
+    let text = decode_text(&bytes).map_err(|e| malformed(e.to_string()))?;
+    let bytes = text.as_bytes();
     check_room(bytes).map_err(|full| malformed(full.to_string()))?;
     if let Some(schema) = too_new(bytes).map_err(|e| malformed(e.to_string()))? {
         return Err(RunError::Newer { path: path.to_owned(), schema });
@@ -392,37 +393,23 @@ pub(crate) fn folder_name(name: &str) -> Result<String, RunError> {
 
 /// Replaces a file atomically: writes a temporary file next to it, and renames that.
 pub(crate) fn replace_file(path: &Path, bytes: &[u8]) -> Result<(), RunError> {
-    let (temporary, mut file) = if_permitted(|| make_beside(path, |path| fs::File::create_new(path)))
-        .map_err(io_error("write", path))?;
-    let written = (|| {
-        file.write_all(bytes)?;
-        file.sync_data()?;
-        if_permitted(|| fs::rename(&temporary, path))
-    })();
-    written.map_err(|source| {
-        // The first error is the one to report. A leftover temporary file is harmless.
-        let _ = fs::remove_file(&temporary);
-        io_error("write", path)(source)
-    })
+    let replace = || {
+        let mut draft = if_permitted(|| make_beside(path, |path| fs::File::create_new(path)))?;
+        draft.as_file_mut().write_all(bytes)?;
+        draft.as_file().sync_data()?;
+        if_permitted(|| Ok(draft.persist(path)?)).map(drop)
+    };
+    replace().map_err(io_error("write", path))
 }
 
-/// Creates a temporary entry next to `path`, to be renamed to it, and returns its path with the result of `make`. `make`
-/// creates the entry and must fail if its path exists; the next name is then tried.
+/// Creates a temporary entry next to `path`, which is removed unless it is persisted. `make` creates the entry, and must fail
+/// if its path exists. So the umask decides a file's permissions, where tempfile's own would be private.
 ///
 /// # Errors
 /// Those of `make`, except `AlreadyExists`.
-pub fn make_beside<T>(path: &Path, make: impl Fn(&Path) -> io::Result<T>) -> io::Result<(PathBuf, T)> {
-    let name = path.file_name().unwrap_or_default().to_string_lossy();
-    // Threads of one process need distinct names too.
-    static WRITTEN: AtomicU64 = AtomicU64::new(0);
-    loop {
-        let number = WRITTEN.fetch_add(1, Ordering::Relaxed);
-        let temporary = path.with_file_name(format!(".{name}.{}.{number}.tmp", std::process::id()));
-        match make(&temporary) {
-            Err(e) if e.kind() == io::ErrorKind::AlreadyExists => {}
-            made => return made.map(|made| (temporary, made)),
-        }
-    }
+pub fn make_beside<T>(path: &Path, make: impl Fn(&Path) -> io::Result<T>) -> io::Result<NamedTempFile<T>> {
+    let prefix = format!(".{}.", path.file_name().unwrap_or_default().to_string_lossy());
+    tempfile::Builder::new().prefix(&prefix).suffix(".tmp").make_in(path.parent().unwrap_or(path), make)
 }
 
 /// Whether the entry at this path belongs to another user. Links are not followed.
@@ -463,10 +450,9 @@ pub(crate) fn point_latest(out: &Path, target: &Path) -> Result<(), RunError> {
     }
 
     let link = out.join(LATEST);
-    let (temporary, ()) = make_beside(&link, |path| std::os::unix::fs::symlink(target, path))
+    let draft = make_beside(&link, |path| std::os::unix::fs::symlink(target, path))
         .map_err(io_error("write", &link))?;
-    let Err(why) = fs::rename(&temporary, &link) else { return Ok(()) };
-    let _ = fs::remove_file(&temporary);
+    let Err(why) = draft.persist(&link).map_err(io::Error::from) else { return Ok(()) };
     // In a shared directory, another user's link cannot be replaced. That must not fail the run.
     if why.kind() == io::ErrorKind::PermissionDenied && is_foreign(&link) {
         return Ok(());

@@ -19,6 +19,7 @@ use crate::baseline::Gate;
 use crate::history::requests::has_key_prefix;
 use crate::history::timestamp;
 use crate::series::percentile;
+use crate::text::escape::single_quoted;
 use crate::text::redaction::known::masked;
 use crate::text::secrets::redacted;
 use crate::verdict::figures::Metric;
@@ -445,11 +446,7 @@ fn shell_line(program: &str, arguments: &[String]) -> String {
 pub(crate) fn shell_quoted(word: &str) -> String {
     let word = &*masked(word);
     let plain = |c: char| c.is_ascii_alphanumeric() || "-_=+./:,@%".contains(c);
-    if !word.is_empty() && word.chars().all(plain) {
-        word.to_owned()
-    } else {
-        format!("'{}'", word.replace('\'', "'\\''"))
-    }
+    if !word.is_empty() && word.chars().all(plain) { word.to_owned() } else { single_quoted(word) }
 }
 
 #[cfg(test)]

@@ -17,7 +17,7 @@ use super::collect::number_json_names;
 use super::{Format, Input, read_within};
 use crate::files::recording::{Intake, Reading, Recording, RecordingError};
 use crate::history::limits::Limits;
-use crate::history::{Contradiction, Order, ReadError, ReadHistory, Times, read_blocks, skip_bom};
+use crate::history::{Contradiction, Order, ReadError, ReadHistory, Times, read_blocks};
 
 /// The options that control how a history file is read.
 #[derive(Debug, Clone, Copy, Default)]
@@ -77,8 +77,7 @@ impl Interpretation {
         // Opening a pipe again would block.
         path.metadata().ok().filter(|file| file.is_file() || file.is_dir())?;
         let open = || {
-            let mut input = Input::open(path, self.format).ok()?;
-            skip_bom(&mut input.source.text);
+            let input = Input::open(path, self.format).ok()?;
             let is_in_lines = matches!(input.format, Format::Jsonl | Format::JsonlZst);
             (is_in_lines && self.order != Some(Order::Time)).then_some(input.source)
         };
@@ -115,7 +114,7 @@ struct Stream {
 impl Importer<'_> {
     /// Reads JSON Lines. Events are held in memory while the history is short. After that they are streamed into the recording
     /// if possible, and otherwise held for as long as they fit. `file` names the input in errors.
-    fn read_lines(mut self, file: &Path, mut text: impl BufRead) -> Result<Imported, RecordingError> {
+    fn read_lines(mut self, file: &Path, text: impl BufRead) -> Result<Imported, RecordingError> {
         let limits = self.reading.limits;
         let mut short = limits.short();
         let mut whole = limits.whole();
@@ -123,7 +122,6 @@ impl Importer<'_> {
         let mut stream = None;
         let mut horizon_ns = None;
 
-        skip_bom(&mut text);
         let mut warnings = read_blocks(file, text, limits, &mut |block, expected| {
             if let Some(stream) = &mut stream {
                 return self.pass_on(stream, block);

@@ -20,7 +20,7 @@ use parse::Pipeline;
 
 use super::limits::Limits;
 use super::read_error::ReadError;
-use super::source::{Source, skip_bom};
+use super::source::Source;
 use crate::history::timestamp;
 
 /// A history as read.
@@ -39,8 +39,7 @@ pub struct ReadHistory {
 /// # Errors
 /// [`ReadError`] when the file is missing or malformed.
 pub fn read_history(path: &Path) -> Result<ReadHistory, ReadError> {
-    let mut source = Source::open(path)?;
-    skip_bom(&mut source.text);
+    let source = Source::open(path)?;
     read_lines(&source.file, source.text)
 }
 

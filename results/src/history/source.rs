@@ -14,6 +14,7 @@ use std::io::{self, BufRead, BufReader, Read};
 use std::path::{Path, PathBuf};
 
 use super::{ReadError, find_in};
+use crate::text::encoding::decoded;
 
 /// The size limit of an event's text, which allows a read of a million elements.
 pub(crate) const EVENT_BYTES_MAX: usize = 8 << 20;
@@ -27,17 +28,12 @@ const BUFFER_BYTES: usize = 64 << 10;
 /// The first bytes of a zstd frame.
 const ZSTD: [u8; 4] = [0x28, 0xb5, 0x2f, 0xfd];
 
-/// The UTF-8 byte order mark, which some editors add.
-pub(crate) const BOM: [u8; 3] = [0xef, 0xbb, 0xbf];
-
 /// The magic numbers of unsupported files, and advice for each.
-const UNSUPPORTED: [(&[u8], &str); 8] = [
+const UNSUPPORTED: [(&[u8], &str); 6] = [
     (&[0x1f, 0x8b], "it is compressed with gzip: decompress it with `gunzip` first"),
     (b"\xfd7zXZ", "it is compressed with xz: decompress it with `unxz` first"),
     (b"BZh", "it is compressed with bzip2: decompress it with `bunzip2` first"),
     (b"PK\x03\x04", "it is a zip archive: extract the history first"),
-    (&[0xff, 0xfe], "it is text in UTF-16: convert it with `iconv -f UTF-16 -t UTF-8` first"),
-    (&[0xfe, 0xff], "it is text in UTF-16: convert it with `iconv -f UTF-16 -t UTF-8` first"),
     (b"JEPSEN", OF_JEPSEN),
     // A Fressian map with names.
     (&[0xc0, 0xec], OF_JEPSEN),
@@ -49,6 +45,7 @@ pub(crate) struct Source {
     /// The file itself, even if a directory was given.
     pub(crate) file: PathBuf,
     pub(crate) compressed: bool,
+    /// In UTF-8, without a byte order mark.
     pub(crate) text: Box<dyn BufRead>,
 }
 
@@ -78,9 +75,9 @@ impl Source {
         let text: Box<dyn BufRead> = if compressed {
             let unpacked = Decompressor::new(input)
                 .map_err(|e| refuse(format!("cannot decompress the history: {e}")))?;
-            Box::new(BufReader::with_capacity(BUFFER_BYTES, unpacked))
+            Box::new(decoded(unpacked))
         } else {
-            Box::new(input)
+            Box::new(decoded(input))
         };
         Ok(Self { file, compressed, text })
     }
@@ -93,13 +90,6 @@ impl Source {
 fn up_to_current_end(file: File) -> io::Take<File> {
     let regular = file.metadata().ok().filter(Metadata::is_file);
     file.take(regular.map_or(u64::MAX, |metadata| metadata.len()))
-}
-
-pub(crate) fn skip_bom(text: &mut impl BufRead) {
-    // The next read reports any error.
-    if text.fill_buf().is_ok_and(|head| head.starts_with(&BOM)) {
-        text.consume(BOM.len());
-    }
 }
 
 /// Decompresses a history, with a limit on its expansion.

@@ -2,7 +2,6 @@
 
 use std::fs::File;
 use std::io::{self, ErrorKind, Read};
-use std::os::unix::ffi::OsStrExt;
 use std::path::{Path, PathBuf};
 
 use minijinja::value::Serde;
@@ -13,6 +12,7 @@ use super::table::{COLUMNS, Column};
 use crate::files::contents::ReportError;
 use crate::files::run::{RunError, replace_file};
 use crate::report::{STYLE, render_template};
+use crate::text::escape::relative_url;
 use crate::text::words::displayed;
 use crate::verdict::Verdict;
 
@@ -99,20 +99,11 @@ fn row(entry: &Entry) -> Value {
         entry.verdict.filter(|&verdict| entry.status == Status::Finished || verdict != Verdict::Pass);
     context! {
         cells => COLUMNS.iter().map(cell).collect::<Value>(),
-        link => entry.page.map(|page| url(&entry.relative.join(page))),
+        link => entry.page.map(|page| relative_url(&entry.relative.join(page))),
         tone => verdict.map_or("none", Verdict::name),
         sign => verdict.map_or("?", Verdict::sign),
         notes => entry.notes.iter().map(|note| shown(note)).collect::<Value>(),
     }
-}
-
-/// A relative path as a URL. Colons are encoded too, so no name can pose as a scheme.
-fn url(path: &Path) -> String {
-    let encode = |&byte: &u8| match byte {
-        _ if byte.is_ascii_alphanumeric() || b"/-._~".contains(&byte) => char::from(byte).to_string(),
-        _ => format!("%{byte:02X}"),
-    };
-    path.as_os_str().as_bytes().iter().map(encode).collect()
 }
 
 /// Counts the entries by verdict: `3 pass, 1 violation, 1 without a verdict`.

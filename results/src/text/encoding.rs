@@ -1,21 +1,28 @@
 //! Decodes text files as editors and shells save them.
 
-use std::string::FromUtf8Error;
+use std::borrow::Cow;
+use std::io::{BufRead, BufReader, Read};
+
+use encoding_rs_io::DecodeReaderBytesBuilder;
+
+/// The error for a file in an unknown encoding.
+#[derive(Debug, thiserror::Error)]
+#[error("it is not valid UTF-8; save it in that encoding")]
+pub struct NotText;
 
 /// The text of a file in UTF-8, or in UTF-16 with a byte order mark, as PowerShell writes it. The mark is removed.
 ///
 /// # Errors
-/// If it is neither.
-pub fn decode_text(bytes: Vec<u8>) -> Result<String, FromUtf8Error> {
-    let utf16 = |units: &[u8], decode: fn([u8; 2]) -> u16| {
-        String::from_utf16_lossy(&Vec::from_iter(units.as_chunks().0.iter().copied().map(decode)))
-    };
-    match &bytes[..] {
-        [0xff, 0xfe, units @ ..] => Ok(utf16(units, u16::from_le_bytes)),
-        [0xfe, 0xff, units @ ..] => Ok(utf16(units, u16::from_be_bytes)),
-        [0xef, 0xbb, 0xbf, rest @ ..] => String::from_utf8(rest.to_vec()),
-        _ => String::from_utf8(bytes),
-    }
+/// If it is neither, since a replaced character could change a command or a name.
+pub fn decode_text(bytes: &[u8]) -> Result<Cow<'_, str>, NotText> {
+    let (text, _, is_malformed) = encoding_rs::UTF_8.decode(bytes);
+    if is_malformed { Err(NotText) } else { Ok(text) }
+}
+
+/// Decodes a stream like [`decode_text`], but leaves invalid UTF-8 to the parser, which can name the line.
+pub(crate) fn decoded(input: impl Read) -> impl BufRead {
+    let decoder = DecodeReaderBytesBuilder::new().utf8_passthru(true).strip_bom(true).build(input);
+    BufReader::with_capacity(64 << 10, decoder)
 }
 
 #[cfg(test)]
@@ -26,9 +33,12 @@ mod tests {
     fn every_form_gives_the_same_text() {
         let marked = "\u{feff}né";
         let utf16 = |encode: fn(u16) -> [u8; 2]| marked.encode_utf16().flat_map(encode).collect();
-        for bytes in ["né".into(), marked.into(), utf16(u16::to_le_bytes), utf16(u16::to_be_bytes)] {
-            assert_eq!(decode_text(bytes).unwrap(), "né");
+        let forms: [Vec<u8>; 4] =
+            ["né".into(), marked.into(), utf16(u16::to_le_bytes), utf16(u16::to_be_bytes)];
+        for bytes in forms {
+            assert_eq!(decode_text(&bytes).unwrap(), "né");
+            assert_eq!(std::io::read_to_string(decoded(&bytes[..])).unwrap(), "né");
         }
-        assert!(decode_text(vec![b'n', 0xe9]).is_err());
+        assert!(decode_text(&[b'n', 0xe9]).is_err());
     }
 }

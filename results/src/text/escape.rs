@@ -1,11 +1,15 @@
-//! Prepares text for output: each function redacts the registered secrets, and then escapes the text for one format.
+//! Prepares text for output: each function escapes the text for one format. Unless it says otherwise, it first redacts the
+//! registered secrets.
 //!
 //! Terminals need only [`visible()`], which also redacts. Histories, the fault journal and logs bypass this module: outside
 //! text is redacted before it enters a history or a log.
 
 use std::borrow::Cow;
+use std::os::unix::ffi::OsStrExt;
+use std::path::Path;
 
 use minijinja::{Output, State, Value};
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_encode};
 use quick_junit::XmlString;
 use serde::Serialize;
 
@@ -73,6 +77,21 @@ pub(crate) fn html(out: &mut Output, state: &mut State, value: &Value) -> Result
         Some(Cow::Owned(text)) => minijinja::escape_formatter(out, state, &Value::from(text)),
         _ => minijinja::escape_formatter(out, state, value),
     }
+}
+
+/// A relative path as a URL, not redacted. Colons are encoded too, so no name can pose as a scheme.
+pub(crate) fn relative_url(path: &Path) -> String {
+    const ENCODED: &AsciiSet =
+        &NON_ALPHANUMERIC.remove(b'/').remove(b'-').remove(b'.').remove(b'_').remove(b'~');
+    percent_encode(path.as_os_str().as_bytes(), ENCODED).to_string()
+}
+
+/// Quotes a word for a POSIX shell, without redacting it.
+///
+/// Shlex would change quotes within a word, as in `-pa'^b'`, and redaction would then miss a secret there.
+#[must_use]
+pub fn single_quoted(word: &str) -> String {
+    format!("'{}'", word.replace('\'', r"'\''"))
 }
 
 /// Serializes `value` as the contents of a JSON file: indented, redacted, and with a final newline.

@@ -51,6 +51,7 @@ pub fn duration(text: &str) -> Option<SignedDuration> {
     text.parse().ok().or_else(|| with_days(&text))
 }
 
+/// Parses a duration that begins with days. Jiff's `Span` would reject `1.5d`, which the command of a stored run may hold.
 fn with_days(text: &str) -> Option<SignedDuration> {
     let (days, rest) = text.split_once('d')?;
     if !days.trim_end().chars().all(|c| c.is_ascii_digit() || ".,".contains(c)) {

@@ -1,8 +1,7 @@
 //! One run of the application: a new store and proxy, the set-up, and then the command.
 
-use std::os::unix::fs::PermissionsExt;
 use std::os::unix::process::ExitStatusExt;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::ExitStatus;
 use std::time::{Duration, Instant, SystemTime};
 
@@ -42,13 +41,8 @@ impl Application {
     /// Checks that the program exists, unless the set-up may build it.
     fn check(&self) -> anyhow::Result<()> {
         let program = self.command.first().context("no command was given")?;
-        let is_program = |path: &Path| {
-            path.metadata().is_ok_and(|found| found.is_file() && found.permissions().mode() & 0o111 != 0)
-        };
-        let is_found = match std::env::var_os("PATH").filter(|_| !program.contains('/')) {
-            Some(path) => std::env::split_paths(&path).any(|directory| is_program(&directory.join(program))),
-            None => !program.contains('/') || is_program(program.as_ref()),
-        };
+        // Without a `PATH`, the system searches its own default.
+        let is_found = which::which(program) != Err(which::Error::CannotFindBinaryPath);
         let hint =
             if program.contains([' ', '=']) { "; for a line of shell, use `-- sh -c LINE`" } else { "" };
         anyhow::ensure!(

@@ -19,6 +19,7 @@ use growler_results::files::phase_kind::PhaseKind;
 use growler_results::files::recording::{Reading, Recording};
 use growler_results::run::read_json;
 use growler_results::suite::SuiteFile;
+use growler_results::text::escape::single_quoted;
 use growler_results::verdict::Verdict;
 use growler_results::{Results, RunFolder, TestFile};
 use serde_json::Value;
@@ -317,8 +318,8 @@ fn locate_files(arguments: &mut Arguments, test: &TestFile, run: &Path) {
         let Some((directory, command)) = then.filter(|then| *then != here).zip(arguments.get(name)) else {
             continue;
         };
-        let directory = directory.to_string_lossy().replace('\'', r"'\''");
-        arguments.set(name, &format!("cd '{directory}' || exit; {command}"));
+        let directory = single_quoted(&directory.to_string_lossy());
+        arguments.set(name, &format!("cd {directory} || exit; {command}"));
     }
 }
 

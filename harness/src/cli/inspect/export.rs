@@ -162,33 +162,26 @@ fn to_standard_output(export: Export<'_>) -> Result<Exported, CommandError> {
 /// written directly.
 fn to_file(path: &Path, export: Export<'_>) -> Result<Exported, CommandError> {
     let shown = path.display().to_string();
-    // A device or a pipe cannot be replaced.
-    let in_place = fs::metadata(path).is_ok_and(|found| !found.is_file());
     if path.file_name().is_none() {
         return Err(anyhow!("--out {shown}: not a file name")).usage();
     }
-    let made = match in_place {
-        true => File::create(path).map(|file| (path.to_owned(), file)),
-        false => make_beside(path, |path| File::create_new(path)),
-    };
-    let (beside, file) = match made {
-        Ok(made) => made,
-        Err(e) => return sorted(Err(e.into()), &shown),
-    };
-    let written = (|| {
+    let write = |file: &File| -> Result<Exported, ExportError> {
         let mut out = BufWriter::new(file);
         let exported = export(&mut out)?;
         out.flush()?;
-        if !in_place {
-            out.get_ref().sync_data()?;
-            fs::rename(&beside, path)?;
+        Ok(exported)
+    };
+    let written = (|| {
+        // A device or a pipe cannot be replaced.
+        if fs::metadata(path).is_ok_and(|found| !found.is_file()) {
+            return write(&File::create(path)?);
         }
+        let draft = make_beside(path, |path| File::create_new(path))?;
+        let exported = write(draft.as_file())?;
+        draft.as_file().sync_data()?;
+        draft.persist(path).map_err(io::Error::from)?;
         Ok(exported)
     })();
-    if written.is_err() && !in_place {
-        // Report the first error, not this one.
-        let _ = fs::remove_file(&beside);
-    }
     sorted(written, &shown)
 }
 

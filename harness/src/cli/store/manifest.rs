@@ -5,6 +5,8 @@ use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, bail, ensure};
+use growler_results::run::make_beside;
+use growler_results::text::encoding::decode_text;
 use growler_store::node::has_data;
 use serde::{Deserialize, Serialize};
 
@@ -65,8 +67,7 @@ impl Manifest {
             return Ok(None);
         }
         let parse = || -> anyhow::Result<Self> {
-            let text = fs::read_to_string(&file)?;
-            let manifest: Self = serde_json::from_str(text.trim_start_matches('\u{feff}'))?;
+            let manifest: Self = serde_json::from_str(&decode_text(&fs::read(&file)?)?)?;
             // Validate the names, since they become paths that may be deleted.
             for (index, node) in manifest.nodes.iter().enumerate() {
                 ensure!(
@@ -109,13 +110,13 @@ impl Manifest {
 
     /// Replaces the file atomically and durably.
     pub(super) fn write(&self, data: &Path) -> anyhow::Result<()> {
-        let (file, draft) = (data.join(FILE), data.join(format!("{FILE}.new")));
+        let file = data.join(FILE);
         let write = || -> io::Result<()> {
             fs::create_dir_all(data)?;
-            let mut out = File::create(&draft)?;
+            let mut out = make_beside(&file, |path| File::create_new(path))?;
             out.write_all(&serde_json::to_vec_pretty(self)?)?;
-            out.sync_all()?;
-            fs::rename(&draft, &file)?;
+            out.as_file().sync_all()?;
+            out.persist(&file)?;
             File::open(data)?.sync_all()
         };
         write().with_context(|| format!("cannot write {}", file.display()))

@@ -9,11 +9,13 @@
 
 use std::collections::BTreeMap;
 use std::fs::{DirBuilder, File, OpenOptions};
+use std::hash::Hasher;
 use std::io::{ErrorKind, Read, Seek, Write};
 use std::os::unix::fs::{DirBuilderExt, MetadataExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, bail};
+use fnv::FnvHasher;
 use growler_results::text::redaction::known::SecretSet;
 use nix::fcntl::{Flock, FlockArg};
 use parking_lot::Mutex;
@@ -200,9 +202,9 @@ fn path_hash(cluster: &Path) -> std::io::Result<u64> {
     let directory = cluster.with_file_name(".").canonicalize()?;
     let path = directory.join(cluster.file_name().unwrap_or_default());
 
-    let bytes = path.as_os_str().as_encoded_bytes().iter();
-    Ok(bytes
-        .fold(0xcbf2_9ce4_8422_2325, |hash, byte| (hash ^ u64::from(*byte)).wrapping_mul(0x100_0000_01b3)))
+    let mut hash = FnvHasher::default();
+    hash.write(path.as_os_str().as_encoded_bytes());
+    Ok(hash.finish())
 }
 
 fn state_directories() -> impl Iterator<Item = PathBuf> {

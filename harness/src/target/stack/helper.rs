@@ -154,10 +154,7 @@ fn host_mounts() -> impl Iterator<Item = String> {
 }
 
 fn find_program(name: &str) -> anyhow::Result<PathBuf> {
-    let path = std::env::var_os("PATH").unwrap_or_default();
-    let found =
-        std::env::split_paths(&path).map(|directory| directory.join(name)).find(|program| program.is_file());
-    Ok(found.with_context(|| format!("`{name}` is not on the PATH"))?.canonicalize()?)
+    Ok(which::which(name).ok().with_context(|| format!("`{name}` is not on the PATH"))?.canonicalize()?)
 }
 
 async fn engine_socket() -> anyhow::Result<PathBuf> {

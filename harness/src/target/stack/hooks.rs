@@ -3,11 +3,12 @@
 //! Compose itself runs the hooks of the first start. The *helper* is the container of the *agents*, which stop and restart the
 //! nodes. The hooks are scripts in it, because errors quote an agent's commands, and a hook's environment may hold secrets.
 
+use growler_results::text::escape::single_quoted;
 use itertools::Itertools;
 use serde_json::Value;
 
 use super::helper::{Helper, helper_name};
-use super::{quote, unescape};
+use super::unescape;
 use crate::docker::docker;
 use crate::spec::{ClusterFile, Lifecycle, container_name};
 
@@ -59,7 +60,7 @@ fn script(hooks: &[Value], container: &str) -> String {
         let command = hook["command"].as_array().into_iter().flatten().filter_map(Value::as_str);
 
         let words = options.chain(variables).chain([container.to_owned()]).chain(command.map(str::to_owned));
-        let words = words.map(|word| quote(&unescape(&word))).join(" ");
+        let words = words.map(|word| single_quoted(&unescape(&word))).join(" ");
         format!("docker exec {words} || {{ sleep 1; {has_exited}; exit; }}\n")
     };
     hooks.iter().map(line).collect()

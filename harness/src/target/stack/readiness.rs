@@ -8,12 +8,13 @@ use std::time::{Duration, Instant};
 
 use anyhow::bail;
 use growler_nemesis::process::kept_log::kept_log;
+use growler_results::text::escape::single_quoted;
 use itertools::Itertools;
 use jiff::Timestamp;
 use nix::sys::signal::Signal;
 use serde_json::Value;
 
-use super::{list_containers, outside_hint, quote};
+use super::{list_containers, outside_hint};
 use crate::docker::{docker, message};
 use crate::spec::{ClusterFile, Condition};
 use crate::terminal::say;
@@ -80,7 +81,7 @@ impl Container {
             _ => return None,
         };
 
-        let quoted = command.iter().map(|word| quote(word)).join(" ");
+        let quoted = command.iter().map(|word| single_quoted(word)).join(" ");
         Some(Condition::Command(format!("docker exec {{{{ container }}}} {{% raw %}}{quoted}{{% endraw %}}")))
     }
 

@@ -7,7 +7,6 @@
 //! it, which returns its space to the history. The log never changes a verdict.
 
 use std::collections::BTreeMap;
-use std::fs::File;
 use std::io;
 use std::ops::RangeInclusive;
 use std::path::Path;
@@ -21,7 +20,6 @@ use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
 use super::ring::{Ring, widen};
-use crate::files::run::make_beside;
 
 /// The cap on compressed bytes. It is lowered to a quarter of the free disk space.
 const DISK_BYTES_MAX: u64 = 256 << 20;
@@ -139,8 +137,7 @@ impl ExchangeLog {
 }
 
 fn unlinked_ring(directory: &Path) -> io::Result<Ring> {
-    let (path, file) = make_beside(&directory.join("exchanges"), |path| File::create_new(path))?;
-    std::fs::remove_file(path)?;
+    let file = tempfile::tempfile_in(directory)?;
     // Some network file systems report no size at all.
     let disk = nix::sys::statvfs::fstatvfs(&file).ok().filter(|disk| disk.blocks() > 0);
     // The integer types of these fields differ between platforms.

@@ -1,11 +1,11 @@
 //! Relative links to the logs beside the report.
 
-use std::os::unix::ffi::OsStrExt;
-
+use bytesize::ByteSize;
 use serde::Serialize;
 
 use crate::files::contents::Contents;
 use crate::files::node_log::{Log, Logs};
+use crate::text::escape::relative_url;
 use crate::text::visible::visible;
 
 const CLIENT_LINKS_MAX: usize = 6;
@@ -46,24 +46,15 @@ pub(super) fn of_finding(logs: &Logs) -> Vec<Link> {
 }
 
 fn link(log: &Log) -> Link {
-    let encoded = |byte: &u8| match byte.is_ascii_alphanumeric() || b"-_./".contains(byte) {
-        true => char::from(*byte).to_string(),
-        false => format!("%{byte:02X}"),
-    };
     Link {
         name: log.name.clone(),
         path: visible(&log.path.to_string_lossy()).into_owned(),
-        href: log.path.as_os_str().as_bytes().iter().map(encoded).collect(),
+        href: relative_url(&log.path),
         size: if log.size == 0 { "empty".to_owned() } else { size(log.size) },
     }
 }
 
 /// Formats a size in decimal units, such as `17.3 kB`.
 pub(super) fn size(bytes: u64) -> String {
-    match bytes {
-        0..1_000 => format!("{bytes} B"),
-        1_000..999_950 => format!("{:.1} kB", bytes as f64 / 1e3),
-        999_950..999_950_000 => format!("{:.1} MB", bytes as f64 / 1e6),
-        _ => format!("{:.1} GB", bytes as f64 / 1e9),
-    }
+    ByteSize(bytes).display().si().to_string()
 }

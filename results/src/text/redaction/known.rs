@@ -9,12 +9,13 @@ use std::fmt;
 use std::ops::Range;
 
 use parking_lot::RwLock;
+use percent_encoding::percent_decode_str;
 use serde_json::Value;
 
 use super::names::holds_secret;
 use super::occurrence::Source;
 use super::rarity::{LONG_CHARS_MIN, is_plain};
-use super::spelling::{Pattern, percent_decoded, shell_decoded};
+use super::spelling::{Pattern, shell_decoded};
 use super::supplied::{named_values, replaced, start_in_argument, url_passwords};
 
 static REGISTERED: RwLock<SecretSet> = RwLock::new(SecretSet(Vec::new()));
@@ -83,7 +84,7 @@ impl SecretSet {
                 continue;
             }
             self.add_value(password);
-            self.add_value(&percent_decoded(password));
+            self.add_value(&percent_decode_str(password).decode_utf8_lossy());
         }
         for range in named_values(line) {
             let value = &line[range];

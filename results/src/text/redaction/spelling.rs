@@ -164,19 +164,6 @@ fn spellings(c: char) -> Vec<String> {
     all
 }
 
-/// Decodes the `%XX` escapes in a URL's password, as its server would.
-pub(super) fn percent_decoded(text: &str) -> String {
-    let mut pieces = text.split('%');
-    let mut bytes = pieces.next().unwrap_or_default().as_bytes().to_vec();
-    for piece in pieces {
-        match piece.get(..2).and_then(|digits| u8::from_str_radix(digits, 16).ok()) {
-            Some(byte) => bytes.extend([byte].into_iter().chain(piece.bytes().skip(2))),
-            None => bytes.extend("%".bytes().chain(piece.bytes())),
-        }
-    }
-    String::from_utf8_lossy(&bytes).into_owned()
-}
-
 /// Removes the shell's escapes from a word without its outer quotes, which gives the value that the program receives.
 pub(super) fn shell_decoded(word: &str) -> String {
     let joined = word.replace(r"'\''", "'").replace(r#"'"'"'"#, "'");

@@ -141,7 +141,7 @@ fn endpoint_config(profile: &Profile, services: Option<&BTreeMap<String, String>
 /// A file that does not exist is empty.
 fn text_of(path: &Path) -> Result<String, (PathBuf, io::Error)> {
     match std::fs::read(path) {
-        Ok(bytes) => Ok(String::from_utf8_lossy(&bytes).into_owned()),
+        Ok(bytes) => Ok(encoding_rs::UTF_8.decode(&bytes).0.into_owned()),
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(String::new()),
         Err(error) => Err((path.to_owned(), error)),
     }
@@ -155,7 +155,7 @@ fn section_of(text: &str, section: &str) -> Option<BTreeMap<String, String>> {
     // The key and the indentation of the last setting that was not nested.
     let mut outer: Option<(String, usize)> = None;
 
-    for line in text.trim_start_matches('\u{feff}').split(['\n', '\r']) {
+    for line in text.split(['\n', '\r']) {
         let trimmed = line.trim();
         if trimmed.is_empty() || trimmed.starts_with(['#', ';']) {
             continue;
@@ -217,12 +217,15 @@ mod tests {
 
     #[test]
     fn a_byte_order_mark_line_ends_and_quotes_do_not_matter() {
+        let file = tempfile::NamedTempFile::new().unwrap();
         for text in [
             "[profile my work]\nregion = eu-west-1\n",
             "\u{feff}[profile my work]\r\nregion = eu-west-1 \r\n",
             "[profile \"my work\"]\rregion=eu-west-1",
             "[profile my work]\n  region: eu-west-1\n  s3 =\n    region = other\n",
         ] {
+            std::fs::write(&file, text).unwrap();
+            let text = &text_of(file.path()).unwrap();
             assert_eq!(section_of(text, "profile my work").unwrap()["region"], "eu-west-1", "{text:?}");
             assert_eq!(section_of(text, "profile my"), None);
         }
