@@ -363,8 +363,3 @@ fn escape(text: &str) -> String {
 fn unescape(text: &str) -> String {
     text.replace("$$", "$")
 }
-
-/// Quotes a word for `sh`.
-fn quote(word: &str) -> String {
-    format!("'{}'", word.replace('\'', "'\\''"))
-}

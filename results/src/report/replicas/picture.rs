@@ -13,7 +13,8 @@ use serde::Serialize;
 use super::cells::ReplicaValue;
 use super::missing::Missing;
 use crate::analysis::finding_context::title;
-use crate::narrative::{fault_sentence, label};
+use crate::narrative::fault_sentence;
+use crate::narrative::label::label;
 use crate::report::axis::{TimeTick, round_times, rounded};
 use crate::text::words::seconds;
 
