@@ -14,8 +14,8 @@ use growler_checker::verdict::features::FeatureSupport;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
-use super::stored::end::EndFile;
 pub use super::outside_cpu::{BusyPeriod, OutsideCpu};
+use super::stored::end::EndFile;
 use crate::baseline::Gate;
 use crate::history::requests::has_key_prefix;
 use crate::history::timestamp;

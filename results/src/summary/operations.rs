@@ -1,11 +1,11 @@
 //! The evidence of a finding in a history: a row for each operation, with its time, client, node, call and outcome.
 
+use growler_checker::finding::Facts;
+use growler_checker::finding::Finding;
 use growler_checker::finding::action::Action;
 use growler_checker::finding::citations::cited_operations;
 use growler_checker::finding::facts::register::RegisterFacts;
 use growler_checker::finding::wording::who;
-use growler_checker::finding::Facts;
-use growler_checker::finding::Finding;
 use growler_checker::history::Operation;
 use growler_checker::history::Outcome;
 use growler_checker::verdict::Anomaly;
