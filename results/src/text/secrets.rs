@@ -47,6 +47,8 @@ mod tests {
             ),
             ("ETCDCTL_USER=root:x c --user=me:y", "ETCDCTL_USER=root:REDACTED c --user=me:REDACTED"),
             ("mysql -h db -px; mkdir -p d", "mysql -h db -pREDACTED; mkdir -p d"),
+            ("c --db.password x -v", "c --db.password REDACTED -v"),
+            ("c --dsn=root:x@tcp(db:3306)/app", "c --dsn=root:REDACTED@tcp(db:3306)/app"),
             ("sshpass -p x ssh -p 22 h", "sshpass -p REDACTED ssh -p 22 h"),
             ("/bin/redis-cli -a 'a b' ping", "/bin/redis-cli -a 'REDACTED' ping"),
             ("curl -H 'Authorization: Bearer abc123' h", "curl -H 'Authorization: REDACTED' h"),
@@ -56,6 +58,7 @@ mod tests {
         for command in [
             "TOKEN=$T c --password-file f --no-password --verbose",
             "python3 token.py secret x",
+            "c root:$PASSWORD@tcp(db:3306)/app root@tcp(db:3306)/app",
             "docker run --user 1000:1000 -u $(id -u):$(id -g) -p 80:80 c --user root --key k1",
             "redis-cli -u redis://h:1; mysql -p db -u me:$PASSWORD",
             r#"curl -H "Authorization: Bearer $TOKEN" h"#,

@@ -347,7 +347,13 @@ impl Client {
                             |text: &str| (self.shared.redact)(&self.shared.credentials.signer().redact(text));
                         parsed.iter_mut().for_each(|body| redact_messages(body, &redact));
                         let message = redact(&why.message);
-                        failed(seen.in_response_to(R::OPERATION), Failure { message, ..*why })
+                        // The names of DynamoDB's errors decide the outcome, so no password may change them.
+                        let error = if why.error.ends_with("Exception") {
+                            why.error.clone()
+                        } else {
+                            redact(&why.error)
+                        };
+                        failed(seen.in_response_to(R::OPERATION), Failure { error, message, ..*why })
                     }
                 };
                 let is_expired = outcome.failure().is_some_and(Failure::is_expired_token);

@@ -58,7 +58,11 @@ const VARIANTS: [&str; 13] = [
 ];
 
 /// Last words that make a name a setting about a secret, as in `password_encryption`.
-const SETTINGS: [&str; 14] = [
+const SETTINGS: [&str; 18] = [
+    "host",
+    "port",
+    "region",
+    "endpoint",
     "dir",
     "directory",
     "path",
@@ -162,7 +166,12 @@ pub fn holds_secret(name: &str, value: &str) -> bool {
     let is_limit =
         || value.parse::<u32>().is_ok() && words(name).iter().any(|word| NUMERIC.contains(&&**word));
     let is_file = || !value.contains("://") && FILE_ENDINGS.iter().any(|ending| value.ends_with(ending));
-    is_possible && !is_among(&SWITCHES) && !is_limit() && !is_file()
+    // A URL with only a host and a port says where a service is.
+    let is_origin = || {
+        let address = value.strip_prefix("http://").or(value.strip_prefix("https://"));
+        address.is_some_and(|address| !address.trim_end_matches('/').contains(['/', '@', '?', '#']))
+    };
+    is_possible && !is_among(&SWITCHES) && !is_limit() && !is_file() && !is_origin()
 }
 
 #[cfg(test)]
@@ -191,7 +200,8 @@ mod tests {
             PARTITION_KEY=customer_id CACHE_KEY=linux-x64 ExclusiveStartKey=abcdefgh key=growler_3fa1 LOCK_KEY=k1 \
             --keys=1000000 KEYSPACE=accounts MONKEY=bananas --tls-key=server.key GOOGLE_APPLICATION_CREDENTIALS=ci.json \
             AWS_ACCESS_KEY_ID=AKIAEXAMPLE BYPASS=caches GIT_ASKPASS=helper PASSES=3 --auth=trust --auth=scram-sha-256 \
-            AUTHOR=somebody TOKENIZERS_PARALLELISM=false ALLOW_EMPTY_PASSWORD=1 NUM_TOKENS=16 --max-tokens=100 PASSWORD=";
+            AUTHOR=somebody TOKENIZERS_PARALLELISM=false ALLOW_EMPTY_PASSWORD=1 NUM_TOKENS=16 --max-tokens=100 PASSWORD= \
+            AWS_ENDPOINT_URL_SECRETS_MANAGER=http://127.0.0.1:4566 SECRETS_REGION=us-east-1 TOKEN_HOST=127.0.0.1";
         for assignment in others.split_whitespace() {
             assert!(!holds(assignment), "{assignment}");
         }

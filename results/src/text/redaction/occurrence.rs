@@ -16,12 +16,13 @@ const SEPARATORS: [char; 5] = ['/', '.', '-', '_', '+'];
 const SCRIPT_EXTENSIONS: [&str; 8] = ["py", "js", "mjs", "ts", "sh", "rb", "go", "jar"];
 
 /// What growler reads in errors and in the output of tests. A password that is one of these words must not change what they mean.
-const PHRASES: [&str; 18] = [
+const PHRASES: [&str; 24] = [
     "condition-failed",
     "conflict",
     "connect",
     "connection refused",
     "connection-refused",
+    "connect failed",
     "could not connect",
     "no route to host",
     "unknown host",
@@ -31,6 +32,11 @@ const PHRASES: [&str; 18] = [
     "request was not sent",
     "unsupported",
     "not supported",
+    "not support",
+    "doesn't support",
+    "not handled",
+    "unimplemented",
+    "24 hours",
     "not implemented",
     "unknown operation",
     "has no copy of this item",

@@ -19,6 +19,9 @@ const SHORT_OPTIONS: [(&str, &str, bool); 8] = [
     ("sshpass", "-p", true),
 ];
 
+/// The longest `USER:PASSWORD` that is sought before an address.
+const LOGIN_BYTES_MAX: usize = 512;
+
 /// How a quote is spelled inside a quoted command, such as that of `sh -c`.
 const NESTED_QUOTES: [&str; 4] = [r#"\""#, r#"\\\""#, r"'\''", r#"'"'"'"#];
 
@@ -73,7 +76,9 @@ pub(crate) fn named_values(text: &str) -> Vec<Range<usize>> {
         if text[at..start].contains([';', '|', '&', '\n']) {
             awaited = None;
         }
-        at = text.len() - text[start..].trim_start_matches(is_name_character).len();
+        let is_option = text[start..].starts_with('-');
+        at = text.len()
+            - text[start..].trim_start_matches(|c| is_name_character(c) || (is_option && c == '.')).len();
         let name = &text[start..at];
 
         let value = match awaited.take_if(|(option, _): &mut (&str, bool)| name.starts_with(*option)) {
@@ -89,7 +94,21 @@ pub(crate) fn named_values(text: &str) -> Vec<Range<usize>> {
             found.push(value);
         }
     }
+    found.extend(dsn_passwords(text));
+    found.sort_by_key(|range| range.start);
+    found.dedup_by(|later, earlier| later.start < earlier.end);
     found
+}
+
+/// The byte ranges of the passwords in `USER:PASSWORD@tcp(HOST)`, by which Go's MySQL clients name a server.
+fn dsn_passwords(text: &str) -> impl Iterator<Item = Range<usize>> {
+    text.match_indices("@tcp(").chain(text.match_indices("@unix(")).filter_map(|(end, _)| {
+        let near = &text[text.ceil_char_boundary(end.saturating_sub(LOGIN_BYTES_MAX))..end];
+        let word = near.rsplit(|c: char| c.is_whitespace() || is_quote(c)).next()?;
+        let login = word.split_once("://").map_or(word, |(_, login)| login);
+        let (_, password) = login.split_once(':')?;
+        (!password.is_empty() && !password.starts_with('$')).then_some(end - password.len()..end)
+    })
 }
 
 /// If the given byte range of `text` is a name that a secret follows, returns the range of that secret.
@@ -241,7 +260,8 @@ pub(super) fn start_in_argument(earlier: &[String], argument: &str) -> Option<us
         _ => {}
     }
 
-    let follows_option = previous.starts_with('-') && previous.chars().all(is_name_character);
+    let follows_option =
+        previous.starts_with('-') && previous.chars().all(|c| is_name_character(c) || c == '.');
     if follows_option
         && !argument.starts_with("--")
         && let Some(start) = secret_start(previous, argument)
