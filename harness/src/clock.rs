@@ -51,9 +51,17 @@ impl RunClock {
         nanoseconds(self.elapsed())
     }
 
+    pub(crate) fn zero(&self) -> Moment {
+        self.zero
+    }
+
+    pub(crate) fn ns_of(&self, moment: Moment) -> u64 {
+        nanoseconds(moment.since(self.zero))
+    }
+
     /// A moment of the host's monotonic clock, as nanoseconds since the run began.
     pub fn at_ns(&self, moment: Instant) -> u64 {
-        nanoseconds(Moment::of(moment).since(self.zero))
+        self.ns_of(Moment::of(moment))
     }
 
     pub(crate) fn now(&self) -> Time {

@@ -13,9 +13,10 @@ mod tests;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use growler_checker::history::EventType;
+use growler_clock::Moment;
 use growler_results::test_file::Outage as RecordedOutage;
 use parking_lot::Mutex;
 use tokio::sync::watch;
@@ -59,7 +60,7 @@ pub(crate) struct Outage {
     pub(crate) endpoint: Option<String>,
     /// True if no request of the affected kind succeeds, and false if only most of them fail.
     pub(crate) is_total: bool,
-    pub(crate) began: Instant,
+    pub(crate) began: Moment,
     /// The text of its alert: what had been failing, and for how long, when the outage was detected.
     pub(crate) explanation: String,
     /// Like `explanation`, without the duration.
@@ -68,13 +69,13 @@ pub(crate) struct Outage {
 
 impl Outage {
     /// The outage's entry in a window's `test.json`. `until` is its end if `is_over`, and otherwise the end of the window.
-    fn record(&self, clock: RunClock, until: Instant, is_over: bool) -> RecordedOutage {
-        let length = until.saturating_duration_since(self.began);
+    fn record(&self, clock: RunClock, until: Moment, is_over: bool) -> RecordedOutage {
+        let length = until.since(self.began);
         let (seconds, so_far) = (length.as_secs_f64(), if is_over { "" } else { " so far" });
         let mut recorded = RecordedOutage::default();
-        (recorded.start_ns, recorded.end_ns) = (clock.at_ns(self.began), clock.at_ns(until));
+        (recorded.start_ns, recorded.end_ns) = (clock.ns_of(self.began), clock.ns_of(until));
         (recorded.length_ns, recorded.is_over) = (nanoseconds(length), is_over);
-        let earlier = match clock.began().checked_duration_since(self.began).filter(|time| !time.is_zero()) {
+        let earlier = match Some(clock.zero().since(self.began)).filter(|time| !time.is_zero()) {
             Some(time) => format!(", which began {:.1} s before this window", time.as_secs_f64()),
             None => String::new(),
         };
@@ -116,7 +117,7 @@ struct State {
     records: Vec<[Record; 2]>,
     outages: BTreeMap<Scope, Outage>,
     /// The outages that have ended since the last window did, with their end times.
-    ended: Vec<(Outage, Instant)>,
+    ended: Vec<(Outage, Moment)>,
     expects_failures: bool,
 }
 
@@ -144,18 +145,18 @@ impl Health {
     }
 
     pub(crate) fn served(&self, node: usize, access: Access) {
-        self.served_at(Instant::now(), node % self.urls.len(), access);
+        self.served_at(Moment::now(), node % self.urls.len(), access);
     }
 
     /// Records the failure of a request that was sent at `sent`. That may make the load avoid the endpoint, and begin an outage.
     /// While faults are injected, it is ignored unless the endpoint was already failing persistently.
-    pub(crate) fn failed(&self, node: usize, access: Access, sent: Instant, error: &str) {
-        self.failed_at(Instant::now(), node % self.urls.len(), access, sent, error);
+    pub(crate) fn failed(&self, node: usize, access: Access, sent: Moment, error: &str) {
+        self.failed_at(Moment::now(), node % self.urls.len(), access, sent, error);
     }
 
     /// Counts one failure, so that probes of this kind of request start at this endpoint. Does nothing if failures are
     /// already counted there, or are expected.
-    pub(crate) fn doubt(&self, node: usize, access: Access, sent: Instant) {
+    pub(crate) fn doubt(&self, node: usize, access: Access, sent: Moment) {
         let mut state = self.state.lock();
         let is_excused = state.expects_failures;
         let record = &mut state.records[node % self.urls.len()][access as usize];
@@ -164,7 +165,7 @@ impl Health {
         }
     }
 
-    fn served_at(&self, now: Instant, node: usize, access: Access) {
+    fn served_at(&self, now: Moment, node: usize, access: Access) {
         let mut state = self.state.lock();
         let record = &mut state.records[node][access as usize];
         let (is_first, was_unfit, scope) = (record.served.is_none(), record.is_unfit, record.outage);
@@ -178,7 +179,7 @@ impl Health {
         }
     }
 
-    fn failed_at(&self, now: Instant, node: usize, access: Access, sent: Instant, error: &str) {
+    fn failed_at(&self, now: Moment, node: usize, access: Access, sent: Moment, error: &str) {
         let mut state = self.state.lock();
         let is_excused = state.expects_failures;
         let record = &mut state.records[node][access as usize];
@@ -207,7 +208,7 @@ impl Health {
     }
 
     /// The scope of the outage that this endpoint's `access` requests now belong to. `None` if it is unchanged.
-    fn new_scope(&self, state: &State, now: Instant, node: usize, access: Access) -> Option<Scope> {
+    fn new_scope(&self, state: &State, now: Moment, node: usize, access: Access) -> Option<Scope> {
         let record = &state.records[node][access as usize];
         let mut others = state.others(node, access);
         match record.outage {
@@ -228,7 +229,7 @@ impl Health {
     fn describe(
         &self,
         state: &State,
-        now: Instant,
+        now: Moment,
         (node, access): (usize, Access),
         scope: Scope,
         error: &str,
@@ -246,7 +247,7 @@ impl Health {
         let what = if is_total { format!("no {what} succeeded") } else { format!("most {what}s failed") };
         let is_one = scope != Scope::System || self.urls.len() == 1;
         let rest = if is_one { "" } else { ", and no other endpoint is known to be healthy" };
-        let seconds = (now - began).as_secs_f64();
+        let seconds = now.since(began).as_secs_f64();
         let explanation = format!("outage: {what} for {seconds:.1} s at {url}{rest}: {error}");
         let symptom = format!("{what} at {url}{rest}: {error}");
         Outage { scope, endpoint: is_one.then(|| url.clone()), is_total, began, explanation, symptom }
@@ -254,7 +255,7 @@ impl Health {
 
     /// Ends and reports the outage of `scope` if no endpoint's reads or writes belong to it any more. `is_narrowed` means that
     /// it continues as outages of single endpoints.
-    fn leave(&self, state: &mut State, now: Instant, scope: Scope, is_narrowed: bool) {
+    fn leave(&self, state: &mut State, now: Moment, scope: Scope, is_narrowed: bool) {
         if state.records.iter().flatten().all(|record| record.outage != Some(scope))
             && let Some(outage) = state.outages.remove(&scope)
         {
@@ -306,7 +307,7 @@ impl Health {
 
     /// Whether the last few reads have all failed, at every endpoint that the load does not avoid.
     pub(crate) fn are_reads_silent(&self) -> bool {
-        let (avoided, state, now) = (self.avoided(), self.state.lock(), Instant::now());
+        let (avoided, state, now) = (self.avoided(), self.state.lock(), Moment::now());
         let mut used = state.records.iter().enumerate().filter(|(node, _)| !avoided.contains(node));
         used.all(|(_, records)| records[Access::Read as usize].is_silent_for(now, Duration::ZERO))
     }
@@ -335,7 +336,7 @@ impl Health {
     }
 
     /// Ends a window, and returns its outages. One that continues counts in the next window too.
-    pub(crate) fn end_window(&self, clock: RunClock, now: Instant) -> Vec<RecordedOutage> {
+    pub(crate) fn end_window(&self, clock: RunClock, now: Moment) -> Vec<RecordedOutage> {
         let mut state = self.state.lock();
         let ended = std::mem::take(&mut state.ended);
         let ended = ended.iter().map(|(outage, end)| outage.record(clock, *end, true));

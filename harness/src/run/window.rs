@@ -7,9 +7,10 @@ mod avoided;
 mod checking;
 
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use growler_checker::finding::Note;
+use growler_clock::Moment;
 use growler_nemesis::fault::properties::Property;
 use growler_results::files::phase_kind::PhaseKind;
 use growler_results::verdict::Reason;
@@ -118,7 +119,7 @@ impl Session {
         let began = run.begin_phase(PhaseKind::SetUp, "");
         run.use_system(&self.system, began).await;
         run.test.notes.extend(copying.into_iter().flat_map(Copying::stop).map(Note::remark));
-        let (health, ended) = (&self.tenancy.health, Instant::now());
+        let (health, ended) = (&self.tenancy.health, Moment::now());
         // Wait to see if the last failures become an outage. Under faults, or after a violation, that cannot change the verdict.
         let matters = self.spec.faults.kinds.is_empty() && run.course.alarm.is_none();
         while matters
@@ -128,7 +129,7 @@ impl Session {
         {
             tokio::time::sleep(Duration::from_millis(50)).await;
         }
-        run.test.outages = health.end_window(run.clock, Instant::now());
+        run.test.outages = health.end_window(run.clock, Moment::now());
         let had_outage = !run.test.outages.is_empty();
         run.reasons
             .splice(0..0, run.test.outages.iter().map(|outage| Reason::environment(&outage.explanation)));
@@ -149,7 +150,7 @@ impl Session {
             if !health.has_idle_endpoint(IDLE) {
                 continue;
             }
-            let (sent, gone) = (Instant::now(), self.system.gone().await);
+            let (sent, gone) = (Moment::now(), self.system.gone().await);
             let route = self.system.route(&self.spec);
             for node in
                 (0..nodes.len()).filter(|&node| gone.contains(&nodes[node]) && route.entry(node) == node)

@@ -5,9 +5,10 @@
 //!
 //! `growler watch` detects outages from these records.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use super::Scope;
+use growler_clock::Moment;
 
 /// It takes this many equal outcomes in a row to count as healthy or silent, however low the rate is.
 const STREAK_MIN: u32 = 3;
@@ -18,13 +19,13 @@ const EXCESS_MAX: u32 = 10;
 #[derive(Debug, Default, Clone, Copy)]
 pub(super) struct Record {
     /// The time of the last success.
-    pub(super) served: Option<Instant>,
+    pub(super) served: Option<Moment>,
     /// When the request that began the trouble was sent.
-    pub(super) troubled_since: Option<Instant>,
+    pub(super) troubled_since: Option<Moment>,
     /// When the first request that failed since the last success was sent.
-    pub(super) silent_since: Option<Instant>,
+    pub(super) silent_since: Option<Moment>,
     /// The first success since the last failure.
-    serving_since: Option<Instant>,
+    serving_since: Option<Moment>,
     /// The number of consecutive successes or failures, up to the latest outcome.
     streak: u32,
     excess: u32,
@@ -34,7 +35,7 @@ pub(super) struct Record {
 }
 
 impl Record {
-    pub(super) fn succeed(&mut self, now: Instant) {
+    pub(super) fn succeed(&mut self, now: Moment) {
         self.streak = if self.silent_since.take().is_some() { 1 } else { self.streak.saturating_add(1) };
         self.served = Some(now);
         self.serving_since.get_or_insert(now);
@@ -44,7 +45,7 @@ impl Record {
         }
     }
 
-    pub(super) fn fail(&mut self, sent: Instant) {
+    pub(super) fn fail(&mut self, sent: Moment) {
         let sent = self.served.map_or(sent, |served| served.max(sent));
         self.streak = if self.serving_since.take().is_some() { 1 } else { self.streak.saturating_add(1) };
         self.silent_since.get_or_insert(sent);
@@ -74,16 +75,16 @@ impl Record {
     }
 
     /// Whether at least `STREAK_MIN` requests in a row have failed, and the first of them was sent at least `time` ago.
-    pub(super) fn is_silent_for(&self, now: Instant, time: Duration) -> bool {
-        self.streak >= STREAK_MIN && self.silent_since.is_some_and(|since| now - since >= time)
+    pub(super) fn is_silent_for(&self, now: Moment, time: Duration) -> bool {
+        self.streak >= STREAK_MIN && self.silent_since.is_some_and(|since| now.since(since) >= time)
     }
 
     /// Whether all or most requests have failed for this long.
-    pub(super) fn has_failed_for(&self, now: Instant, time: Duration) -> bool {
+    pub(super) fn has_failed_for(&self, now: Moment, time: Duration) -> bool {
         // Not during a streak, which may become a total outage: a dying endpoint may serve a request after its first failure.
         let most = self.excess == EXCESS_MAX
             && self.streak < STREAK_MIN
-            && self.troubled_since.is_some_and(|since| now - since >= time);
+            && self.troubled_since.is_some_and(|since| now.since(since) >= time);
         most || self.is_silent_for(now, time)
     }
 }

@@ -32,7 +32,7 @@ const NONE: Failures = |_, _| 0.0;
 fn outages(seed: u64, phases: &[Failures]) -> String {
     let (events, mut rng) = (Arc::new(Events::default()), ChaCha8Rng::seed_from_u64(seed));
     let health = Health::new(events.clone(), vec![String::new(); 3], Duration::from_secs(3), true);
-    let mut now = Instant::now();
+    let mut now = Moment::now();
     for (failures, step) in phases.iter().flat_map(|phase| (0..600).map(move |step| (phase, step))) {
         now += Duration::from_millis(100);
         let used: Vec<_> = (0..3).filter(|node| !health.avoided().contains(node)).collect();
@@ -71,7 +71,7 @@ fn each_cause_is_one_outage() {
 #[test]
 fn an_outage_is_total_unless_successes_continue() {
     let is_total = |is_served: fn(usize, usize) -> bool| {
-        let (events, start) = (Arc::new(Events::default()), Instant::now());
+        let (events, start) = (Arc::new(Events::default()), Moment::now());
         let health = Health::new(events, vec![String::new(); 2], Duration::from_secs(3), true);
         for (step, node) in (0..100).flat_map(|step| [(step, 0), (step, 1)]) {
             let now = start + Duration::from_millis(100 * step as u64);
@@ -92,7 +92,7 @@ fn a_window_records_each_outage_with_its_whole_length() {
     let health =
         Health::new(Arc::new(Events::default()), vec!["url".to_owned()], Duration::from_secs(3), true);
     let window = RunClock::start();
-    let at = |second| window.began() + Duration::from_secs(second);
+    let at = |second| window.zero() + Duration::from_secs(second);
     for second in 0..100 {
         if [10..30, 50..55, 90..100].iter().any(|outage| outage.contains(&second)) {
             health.failed_at(at(second), 0, Access::Write, at(second), "no");
@@ -116,5 +116,5 @@ fn a_window_records_each_outage_with_its_whole_length() {
         ]
     );
     let next = "0-100 outage of 110.0 s so far, which began 10.0 s before this window: at first no write succeeded at url: no";
-    assert_eq!(recorded(RunClock::since(at(100)), 200), [next]);
+    assert_eq!(recorded(RunClock::since(window.began() + Duration::from_secs(100)), 200), [next]);
 }

@@ -5,9 +5,10 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use futures_util::future::join_all;
+use growler_clock::Moment;
 use growler_workloads::dynamodb::{Client, Failure};
 use growler_workloads::probe::{Canary, Service};
 use growler_workloads::workload::Mode;
@@ -80,7 +81,7 @@ impl Prober {
             return None;
         }
         let service = if access == Access::Read { self.read } else { Service::Write };
-        let sent = Instant::now();
+        let sent = Moment::now();
         let failure = self.canary.ask(&self.client, node, KEY, service).await.err();
         if let Some(failure) = &failure {
             self.health.failed(node, access, sent, &failure.to_string());

@@ -5,12 +5,12 @@
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use std::time::Instant;
 
 use async_trait::async_trait;
 use growler_checker::dynamodb::error_class::ErrorClass;
 use growler_checker::finding::Note;
 use growler_checker::verdict::Check;
+use growler_clock::Moment;
 use growler_nemesis::cluster::Cluster;
 use growler_results::verdict::errors::RequestError;
 use growler_results::verdict::node_events::Round;
@@ -140,7 +140,7 @@ impl Driver for Windowed {
         if spec.faults.kinds.is_empty() && self.tenancy.health.is_troubled(node, access) {
             tokio::time::sleep(self.tenancy.prober.pause(node, access).min(spec.recovery / 8)).await;
         }
-        let sent = Instant::now();
+        let sent = Moment::now();
         let result = self.inner.probe(node, key, service).await;
         // The canary is not in the load's table, so its failure begins no outage. It only triggers the health probes.
         if let Err(error) = &result {
@@ -245,7 +245,7 @@ impl Executor for Metered {
     }
 
     async fn invoke(&self, op: &Invocation) -> Completion {
-        let (sent, Tenancy { table, health, .. }) = (Instant::now(), &*self.tenancy);
+        let (sent, Tenancy { table, health, .. }) = (Moment::now(), &*self.tenancy);
         let completion = match is_carried(op.key.as_ref()) {
             true => table.invoke(&self.sender.client, op).await,
             false => self.sender.invoke(op).await,
