@@ -48,8 +48,6 @@ pub mod text;
 pub mod verdict;
 
 pub use analysis::{availability, objective, performance};
-#[allow(deprecated)]
-pub use compat::operations;
 pub use files::contents::{RecordedRun, ReportError};
 pub use files::run::RunFolder;
 pub use files::test_file::TestFile;

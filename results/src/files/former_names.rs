@@ -45,7 +45,7 @@ pub fn recorded_expectations(test: &TestFile, results: &Results) -> Expectations
 
 fn with_specific_names(mut names: Vec<String>, results: &Results) -> Vec<String> {
     let found =
-        || results.checks.values().flat_map(|check| &check.anomalies).map(|anomaly| anomaly.kind.as_str());
+        || results.findings_of_all_checks().map(|finding| finding.anomaly.kind.as_str());
     let accepted = |specific: &str, name: &str| {
         if found().any(|kind| kind == specific) {
             results.allowed.iter().any(|allowed| allowed == specific)

@@ -286,7 +286,7 @@ fn findings_without_severity(results: &Results) -> Vec<Finding> {
 fn reasons(verdict: Verdict, texts: Vec<String>, typed: Vec<Reason>) -> Vec<Reason> {
     let mut typed = typed.into_iter();
     let reason = |text: String| {
-        typed.next().filter(|reason| reason.text == text).unwrap_or(Reason { verdict, anomaly: None, text })
+        typed.next().filter(|reason| reason.text == text).unwrap_or(Reason::new(verdict, text))
     };
     texts.into_iter().map(reason).collect()
 }
@@ -296,7 +296,7 @@ fn untyped_reasons(results: &Results, texts: Vec<String>) -> Vec<Reason> {
     let verdict = results.verdict;
     let names = results.totals().into_iter().map(|(name, _)| name.to_owned());
     let mut forbidden = names.filter(|name| verdict == Verdict::Violation && !results.allowed.contains(name));
-    texts.into_iter().map(|text| Reason { verdict, anomaly: forbidden.next(), text }).collect()
+    texts.into_iter().map(|text| Reason { anomaly: forbidden.next(), ..Reason::new(verdict, text) }).collect()
 }
 
 /// The limitation of a file without `typed_reasons`, which names it only at the end of a reason.
