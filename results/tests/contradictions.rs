@@ -1,14 +1,14 @@
 //! The graph of transactions and the picture of operations mark what the real checkers found.
 
-use std::path::Path;
-
 use growler_checker::dynamodb::diagnosis::diagnose;
 use growler_checker::history::{Event, History, HistoryBuilder};
 use growler_checker::promise::checks_for;
 use growler_checker::verdict::{Anomaly, Budget};
+use growler_results::Results;
 use growler_results::verdict::Judgement;
-use growler_results::{Results, report};
 use serde_json::{Value, json};
+
+use crate::support::stored;
 
 /// The page about a history with one event per millisecond, and only its first finding of this kind, after an edit.
 fn page(events: Vec<Event>, terms: [&str; 2], kind: &str, edit: impl Fn(&mut Anomaly)) -> String {
@@ -29,10 +29,7 @@ fn page(events: Vec<Event>, terms: [&str; 2], kind: &str, edit: impl Fn(&mut Ano
         Results::new(&Judgement { checks: check.into_iter().collect(), ..Judgement::default() }, &|_, _| {
             false
         });
-    let out = tempfile::tempdir().unwrap();
-    let path = out.path().join("index.html");
-    report::page_of(Path::new("history.jsonl"), &history, &results, &path).unwrap();
-    std::fs::read_to_string(path).unwrap()
+    stored::page(&events, &results)
 }
 
 fn figure(page: &str, class: &str) -> Option<String> {

@@ -1,18 +1,18 @@
 //! The diagrams of counters, balances and elements, on findings of the real checks and on valid simulated histories.
 
 use std::collections::BTreeSet;
-use std::path::Path;
 
 use growler_checker::history::{Event, History, HistoryBuilder, Outcome};
 use growler_checker::invariants::{bank::Bank, transfers::Transfers};
 use growler_checker::promise::checks_for;
 use growler_checker::verdict::{Anomaly, Budget, Check, CheckResult, Validity};
 use growler_checker::{Options, evaluate};
-use growler_results::report;
 use growler_results::verdict::{Judgement, Results};
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 use serde_json::{Value, json};
+
+use crate::support::stored;
 
 /// The text of each diagram on the page about these results.
 fn diagrams(events: &[Event], judgement: &Judgement) -> Vec<String> {
@@ -20,10 +20,7 @@ fn diagrams(events: &[Event], judgement: &Judgement) -> Vec<String> {
 }
 
 fn diagrams_of(events: &[Event], results: &Results) -> Vec<String> {
-    let out = tempfile::tempdir().unwrap();
-    let file = out.path().join("page.html");
-    report::page_of(Path::new("history.jsonl"), &History::new(events).unwrap(), results, &file).unwrap();
-    let page = std::fs::read_to_string(file).unwrap();
+    let page = stored::page(events, results);
     let text = |figure: &str| {
         let tags = figure.split("</figure>").next().unwrap().split('<');
         let words = tags.filter_map(|tag| tag.split_once('>')).flat_map(|(_, text)| text.split_whitespace());

@@ -1,14 +1,14 @@
 //! The diagrams of pages, streams and indexes, drawn from what the real checks find in small histories.
 
-use std::fs;
-
 use growler_checker::dynamodb::add_checks;
 use growler_checker::dynamodb::diagnosis::diagnose;
 use growler_checker::history::{Event, History};
 use growler_checker::verdict::{Anomaly, Budget};
 use growler_checker::{checks_for, default_promise};
-use growler_results::{Judgement, Results, report};
+use growler_results::{Judgement, Results};
 use serde_json::{Value, json};
+
+use crate::support::stored;
 
 /// An operation as its completion's line. With `"during": true` it begins before the one before it.
 fn op(api: &str, f: &str, key: &str, value: impl Into<Value>) -> Value {
@@ -52,10 +52,7 @@ fn edited(model: &str, kind: &str, ops: &[Value], edit: impl Fn(&mut Anomaly)) -
     });
     let checks = [found.unwrap_or_else(|| panic!("no check found {kind}"))].into();
     let results = Results::new(&Judgement { checks, ..Judgement::default() }, &|_, _| false);
-    let out = tempfile::tempdir().unwrap();
-    let file = out.path().join("page.html");
-    report::page_of("history.jsonl".as_ref(), &history, &results, &file).unwrap();
-    let page = fs::read_to_string(file).unwrap();
+    let page = stored::page(&events, &results);
     Some(page.split_once("<figure class=\"table-diagram\">")?.1.split_once("</figure>")?.0.to_owned())
 }
 

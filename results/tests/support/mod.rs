@@ -3,6 +3,7 @@
 //! Everything follows from a small generator of its own, so that the same run comes out everywhere.
 
 pub(crate) mod log;
+pub(crate) mod stored;
 
 use std::path::Path;
 
