@@ -1,17 +1,15 @@
 //! The graph of transactions and the picture of operations mark what the real checkers found.
 
-use std::path::Path;
-
 use growler_checker::dynamodb::diagnosis::diagnose_findings;
 use growler_checker::history::{Event, History, HistoryBuilder};
 use growler_checker::promise::checks_for;
 use growler_checker::verdict::interim::Interim;
 use growler_checker::verdict::{Anomaly, Budget};
-use growler_results::report;
 use serde_json::{Value, json};
 
-use crate::support::verdicts::{checked, results_of};
-
+use crate::support::stored;
+use crate::support::verdicts::checked;
+use crate::support::verdicts::results_of;
 /// The page about a history with one event per millisecond, and only its first finding of this kind, after an edit.
 fn page(events: Vec<Event>, terms: [&str; 2], kind: &str, edit: impl Fn(&mut Anomaly)) -> String {
     let events = events.into_iter().zip(1..);
@@ -30,10 +28,7 @@ fn page(events: Vec<Event>, terms: [&str; 2], kind: &str, edit: impl Fn(&mut Ano
     });
     assert!(check.is_some(), "no {kind} among {kinds:?}");
     let results = results_of(&checked(check));
-    let out = tempfile::tempdir().unwrap();
-    let path = out.path().join("index.html");
-    report::page_of(Path::new("history.jsonl"), &history, &results, &path).unwrap();
-    std::fs::read_to_string(path).unwrap()
+    stored::page(&events, &results)
 }
 
 fn figure(page: &str, class: &str) -> Option<String> {
