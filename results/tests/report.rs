@@ -38,7 +38,7 @@ fn the_first_screen_of_a_violation_answers_what_how_and_again() {
     let finding = section(&page, "findings");
     for words in [
         "client 3 read k7-17 through n1: found 9 after 3.00 ms",
-        "client 8 wrote 14 to k7-17 through n3: indeterminate after 1.00 s",
+        "client 8 tried to write 14 to k7-17 through n3: indeterminate after 1.00 s",
         "partition of n1, from 3.001 s to 6.103 s",
         "kill of n2, from 5.201 s to 8.003 s",
         "<em>indeterminate: it may have been applied in between</em>",

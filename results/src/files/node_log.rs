@@ -9,6 +9,8 @@ use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
 
+use anstream::adapter::strip_str;
+
 use crate::files::run::folder_name;
 use crate::files::run_file;
 use crate::history::timestamp;
@@ -200,6 +202,8 @@ const NOTABLE: [&str; 9] =
 pub(crate) struct Line {
     /// Its byte range in the log, as far as it was read.
     pub(crate) bytes: Range<u64>,
+    /// The text as the log has it.
+    logged: String,
     /// The text without terminal escape sequences and control codes. It is not redacted.
     raw: String,
     is_cut: bool,
@@ -208,14 +212,16 @@ pub(crate) struct Line {
 impl Line {
     fn new(start: u64, bytes: &[u8]) -> Self {
         let kept = &bytes[..bytes.len().min(LINE_BYTES_MAX)];
-        let (text, _) = encoding_rs::UTF_8.decode_with_bom_removal(kept);
-        let raw = anstream::adapter::strip_str(text.trim_end()).to_string();
-        Self { bytes: start..start + bytes.len() as u64, raw, is_cut: kept.len() == LINE_BYTES_MAX }
+        let logged = encoding_rs::UTF_8.decode_with_bom_removal(kept).0.trim_end().to_owned();
+        let raw = strip_str(&logged).to_string();
+        Self { bytes: start..start + bytes.len() as u64, logged, raw, is_cut: kept.len() == LINE_BYTES_MAX }
     }
 
     /// The line, redacted, shortened and escaped.
     pub(crate) fn text(&self) -> String {
-        let raw = masked_output(&if self.is_cut { format!("{}…", self.raw) } else { self.raw.clone() });
+        let logged = if self.is_cut { format!("{}…", self.logged) } else { self.logged.clone() };
+        // Redact twice: a secret may contain a control code, and a colour may begin inside a secret.
+        let raw = masked_output(&strip_str(&masked_output(&logged)).to_string());
         let text = match raw.split_once("://") {
             // The `@` that marks a password may be in the part that was cut off.
             Some((before, _)) if self.is_cut => format!("{}://…", redacted(before)),
