@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use growler_nemesis::cluster::{Cluster, Network};
-use growler_nemesis::fault;
+use growler_nemesis::fault::registry;
 use growler_nemesis::network::proxy::{Link, ProxyNetwork};
 use growler_nemesis::roster::Roster;
 use growler_nemesis::stage::Stage;
@@ -55,7 +55,7 @@ async fn held_connects_count_only_between_nodes_that_have_used_their_link() {
     established.write_u8(1).await.unwrap();
     accepted.read_u8().await.unwrap();
 
-    let (_, mut first) = fault::build(0, &planned).unwrap();
+    let (_, mut first) = registry::build(0, &planned).unwrap();
     first.inject(&stage).await.unwrap();
     let _held = (cluster.connect(CLIENTS).await, cluster.connect("n1").await);
     cluster.counts("clients->n2", "connects_held", 1).await;
@@ -66,7 +66,7 @@ async fn held_connects_count_only_between_nodes_that_have_used_their_link() {
     cluster.counts("n1->n2", "bytes_dropped", 4).await;
     assert!(first.evidence(&stage).await.shows);
 
-    let (_, mut second) = fault::build(1, &planned).unwrap();
+    let (_, mut second) = registry::build(1, &planned).unwrap();
     second.inject(&stage).await.unwrap();
     let _client = cluster.connect(CLIENTS).await;
     cluster.counts("clients->n2", "connects_held", 2).await;

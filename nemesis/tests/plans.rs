@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use growler_nemesis::clock::MAX_DRIFT_PPM;
 use growler_nemesis::cluster::ClockSetting;
-use growler_nemesis::fault;
+use growler_nemesis::fault::registry;
 use growler_nemesis::fault::registry::{DEFAULT_FAULTS, faults};
 use growler_nemesis::planner::recipes::recipes;
 use growler_nemesis::planner::{Capabilities, PlanError, PlanRequest};
@@ -88,7 +88,7 @@ fn check_rules(request: &PlanRequest, plan: &Plan) {
         assert!(over - begin >= request.min_window_ns, "too short: {fault:?}");
         assert_eq!((fault.actual, fault.outcome, &fault.reason), (None, None, &None));
         assert!(fault.targets.iter().all(|t| request.nodes.contains(t)));
-        fault::build(id, fault).map(|_| ()).unwrap();
+        registry::build(id, fault).map(|_| ()).unwrap();
     }
     assert!(plan.faults.is_sorted_by_key(|f| f.due()[0]));
     let covered: u64 = busy(plan).iter().map(|[a, b]| b - a).sum();
@@ -201,7 +201,7 @@ fn recipes_keep_to_the_main_phase_and_to_what_there_is() {
                     fault.fault
                 );
                 assert!(fault.detail["like"].as_u64().is_none_or(|other| other < id as u64), "{fault:?}");
-                fault::build(id, fault).map(drop).unwrap();
+                registry::build(id, fault).map(drop).unwrap();
             }
         }
         let refused = |nodes, seconds| recipe.plan(&request(1, &[], nodes, seconds)).unwrap_err().to_string();
@@ -296,7 +296,7 @@ fn a_plan_is_written_and_read_as_documented() {
     assert_eq!(serde_json::to_string(&plan).unwrap(), text);
     let short = r#"{"seed":1,"faults":[{"fault":"kill","targets":["n1"],"planned":[1,2]}]}"#;
     let plan: Plan = serde_json::from_str(short).unwrap();
-    fault::build(0, &plan.faults[0]).map(|_| ()).unwrap();
+    registry::build(0, &plan.faults[0]).map(|_| ()).unwrap();
 }
 
 #[test]

@@ -15,7 +15,7 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use growler_nemesis::clock::process::{ProcessClocks, probe};
 use growler_nemesis::cluster::{ClockSetting, Clocks, Cluster, ProcessState, Processes};
-use growler_nemesis::fault;
+use growler_nemesis::fault::registry;
 use growler_nemesis::planner::{Capabilities, PlanRequest};
 use growler_nemesis::process::{LocalProcesses, NodeCommand};
 use growler_nemesis::run::Nemesis;
@@ -373,6 +373,6 @@ fn some_random_clock_faults_strobe_and_bad_strobes_are_refused() {
     let strobing = faults.iter().filter(|fault| fault.detail["strobes"].is_object()).count();
     assert!((faults.len() / 8..faults.len() / 2).contains(&strobing), "{strobing} of {}", faults.len());
     for detail in [json!({}), json!({ "strobes": { "n1": { "offset_ns": 1, "period_ms": 0 } } })] {
-        assert!(fault::build(0, &FaultEntry { detail, ..faults[0].clone() }).is_err());
+        assert!(registry::build(0, &FaultEntry { detail, ..faults[0].clone() }).is_err());
     }
 }

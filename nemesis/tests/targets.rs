@@ -12,7 +12,7 @@ use growler_nemesis::fault::registry::{build, faults};
 use growler_nemesis::planner::{Capabilities, PlanRequest};
 use growler_nemesis::roster::Roster;
 use growler_nemesis::stage::Stage;
-use growler_plan::{FaultEntry, Grudge, NodeName, Plan};
+use growler_plan::{FaultEntry, Grudge, NodeName};
 use parking_lot::Mutex;
 use serde_json::json;
 

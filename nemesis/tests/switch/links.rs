@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 use growler_nemesis::cluster::{Impairments, Network};
 use growler_nemesis::fault::kind::Fault;
-use growler_nemesis::fault::registry::build;
+use growler_nemesis::fault::registry;
 use growler_nemesis::network::switch::{SwitchNetwork, probe};
 use growler_nemesis::roster::Roster;
 use growler_nemesis::stage::Stage;
@@ -176,7 +176,7 @@ fn build(id: usize, kind: &str, detail: Value) -> Result<Box<dyn Fault>, String>
         detail,
         ..FaultEntry::default()
     };
-    build(id, &planned).map(|(_, fault)| fault)
+    registry::build(id, &planned).map(|(_, fault)| fault)
 }
 
 pub(crate) async fn overlapping_packet_faults_have_evidence_and_heal() {
