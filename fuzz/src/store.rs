@@ -109,8 +109,11 @@ fn ask((runtime, service): &(Runtime, Service), operation: &str, body: &[u8]) ->
 pub fn peers(bytes: &[u8]) {
     let Some((&sort, body)) = bytes.split_first() else { return };
     match sort % 4 {
-        0 => drop(postcard::from_bytes::<leader::wire::Request>(body)),
-        1 => drop(postcard::from_bytes::<leader::wire::Answer>(body)),
+        0 => {
+            drop(postcard::from_bytes::<leader::protocol::wire::Request>(body));
+            drop(postcard::from_bytes::<leader::protocol::cluster_message::Message>(body));
+        }
+        1 => drop(postcard::from_bytes::<leader::protocol::wire::Answer>(body)),
         2 => drop(postcard::from_bytes::<quorum::wire::Request>(body)),
         _ => drop(postcard::from_bytes::<quorum::wire::Answer>(body)),
     }

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use growler_store::engine::{Engine, EngineOptions, Wal, WalOptions};
 use growler_store::item::Item;
-use growler_store::leader::types::Entry;
+use growler_store::leader::protocol::types::Entry;
 use growler_store::quorum::replica::Row;
 use growler_store::record::Record;
 use growler_store::world::{Disk, InlineSpawn, OpenMode, SimDisk};

@@ -17,7 +17,7 @@ use growler_results::Results;
 use growler_results::secrets::REDACTED;
 use growler_results::suite::SuiteFolder;
 use growler_results::verdict::Limitation;
-use growler_workloads::audit;
+use growler_workloads::set_up;
 
 use crate::spec::Arguments;
 
@@ -34,8 +34,8 @@ pub(crate) fn working_directories(run: &Path) -> impl Iterator<Item = &Path> {
 /// The limitation of a run whose reasons are only sentences. An audit may resume one that an earlier release began.
 pub(crate) fn limitation(results: &Results) -> Option<Limitation> {
     let mut untyped = results.reasons.iter().filter(|_| results.typed_reasons.is_empty());
-    untyped.find_map(|reason| audit::Limitation::of(reason)).map(|limitation| match limitation {
-        audit::Limitation::NotOffered => Limitation::NotOffered,
+    untyped.find_map(|reason| set_up::error::Limitation::of(reason)).map(|limitation| match limitation {
+        set_up::error::Limitation::NotOffered => Limitation::NotOffered,
         _ => Limitation::Untestable,
     })
 }

@@ -13,8 +13,7 @@ use growler_workloads::descriptor::Descriptor;
 use growler_workloads::dynamodb::Client;
 use growler_workloads::set_up::error::SetUpError;
 use growler_workloads::tables::{TABLE_WAIT, Tables, Tracker};
-use growler_workloads::workload::Unrecorded;
-use growler_workloads::workload::{Mode, Shape, Workload};
+use growler_workloads::workload::{Mode, Shape, Unrecorded, Workload};
 use tokio::time::timeout;
 
 use crate::clean::{self, table_prefix};

@@ -5,19 +5,19 @@
 //! tree ([`ast`]) has no placeholders, so it can be logged and evaluated on any replica: [`Condition::holds`],
 //! [`Update::apply`] and [`Projection::apply`] depend only on the tree and the item.
 
-pub mod ast;
-pub mod condition;
-pub mod error;
-pub mod evaluate;
-pub mod key_condition;
+pub(crate) mod ast;
+pub(crate) mod condition;
+pub(crate) mod error;
+pub(crate) mod evaluate;
+pub(crate) mod key_condition;
 mod lexer;
 mod parser;
-pub mod placeholders;
+pub(crate) mod placeholders;
 mod planted_bugs;
-pub mod projection;
+pub(crate) mod projection;
 mod reserved;
-pub mod update;
-pub mod update_grammar;
+pub(crate) mod update;
+pub(crate) mod update_grammar;
 
 pub use ast::{Comparator, Condition, Operand, Path, Projection, SetOperand, SetValue, Step, Update};
 pub use condition::parse_condition;

@@ -17,7 +17,8 @@ use serde_json::{Map, Value};
 use tokio_util::sync::CancellationToken;
 
 use crate::admin::{self, AdminRequest, ClusterView};
-use crate::api::{Backend, Features};
+use crate::api::Features;
+use crate::api::backend::Backend;
 use crate::bugs::{Bug, Bugs};
 use crate::engine::{Engine, EngineError, EngineOptions, GroupId, GroupRows};
 use crate::peer::{Connector, Identity, Secret, Service, serve};

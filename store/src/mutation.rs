@@ -10,9 +10,10 @@ use serde::{Deserialize, Serialize};
 
 use crate::compile_time::collect_tree::CollectTree;
 use crate::expression::{Condition, Path, SetOperand, SetValue, Update};
+use crate::item::key::PrimaryKey;
 use crate::item::size::{MAX_ITEM, item_size};
 use crate::item::value::MAX_DEPTH;
-use crate::item::{Item, PrimaryKey, SchemaMismatch, TableSchema};
+use crate::item::{Item, SchemaMismatch, TableSchema};
 
 /// The rules under which a log entry is applied. One that was migrated may have been acknowledged, or applied on another
 /// replica, so it must keep the effect that it had then.

@@ -36,7 +36,7 @@ pub use secret::{Secret, SecretError};
 pub const PROTOCOL: u16 = 7;
 
 /// How long a link with pending calls may receive nothing before its connection counts as dead.
-pub const SILENCE: Duration = Duration::from_millis(500);
+pub(crate) const SILENCE: Duration = Duration::from_millis(500);
 
 /// How long dialling and the handshake may take.
 const DIAL: Duration = Duration::from_millis(300);

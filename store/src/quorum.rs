@@ -20,11 +20,11 @@
 //!
 //! In the code, a *style* is a replication mode, an *owner* is a replica, and a *stand-in* is a fallback node.
 
-pub mod catalogue;
+pub(crate) mod catalogue;
 mod cluster;
 pub mod hints;
 pub mod member;
-pub mod membership;
+pub(crate) mod membership;
 pub mod merkle;
 pub(crate) mod node;
 pub mod options;
@@ -37,7 +37,7 @@ pub mod replica;
 pub(crate) mod requests;
 pub mod ring;
 mod service;
-pub mod store;
+pub(crate) mod store;
 mod tables;
 pub mod version;
 pub mod wire;

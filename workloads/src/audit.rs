@@ -10,7 +10,6 @@ mod classification;
 mod guarantee;
 mod request_defect;
 
-pub use crate::set_up::error::Limitation;
 pub use attribution::{Attribution, attribute};
 pub use cause::Cause;
 pub use classification::Evidence;

@@ -1,7 +1,7 @@
 //! The DynamoDB client: it sends one request, and classifies its outcome.
 //!
 //! A consistency test must know which requests certainly had no effect. So the client sends each request at most once,
-//! follows no redirect, and gives each call a deadline. One table ([`outcome::TABLE`]) classifies every result as *ok*,
+//! follows no redirect, and gives each call a deadline. One table ([`TABLE`]) classifies every result as *ok*,
 //! *fail* (certainly not applied) or *info* (indeterminate).
 //!
 //! A [`ClientFactory`] holds what all sessions share: endpoints, credentials, TLS and the [`Caps`]. A [`Client`] is one
@@ -9,7 +9,7 @@
 //! store: a shared parser would hide its own bugs.
 
 pub mod auth;
-pub mod caps;
+pub(crate) mod caps;
 mod client;
 mod error;
 pub mod exchange;
@@ -17,14 +17,13 @@ mod extension;
 pub mod fault_proxy;
 pub mod mishaps;
 mod normalization;
-pub mod outcome;
+pub(crate) mod outcome;
 pub mod request;
 mod response;
 pub mod transport;
 mod value;
 
 pub use auth::credential_cache::CredentialCache;
-pub use auth::credentials;
 pub use auth::credentials::{Credentials, CredentialsError, Identity};
 pub use auth::settings::{Settings, SettingsError};
 pub use caps::{CapReached, Caps};
@@ -32,9 +31,9 @@ pub use client::{Client, ClientConfig, ClientFactory, ClientOptions};
 pub use error::ClientError;
 pub use extension::{Ask, Versioning};
 pub use normalization::ShapeCounts;
-pub use outcome::{Answer, Failure, Outcome};
-pub use request::Request;
+pub use outcome::{Answer, CAP_REACHED, Class, Failure, Outcome, Seen, TABLE, is_refusal};
 pub use transport::endpoint::{Endpoint, check};
 pub use transport::proxy::HttpsProxy;
 pub use transport::region::Region;
-pub use value::{AttributeValue, Item, Number, Numbers, Pairs, Text};
+pub(crate) use value::Numbers;
+pub use value::{AttributeValue, Item, Number, Pairs, Text};

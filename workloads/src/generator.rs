@@ -21,23 +21,20 @@ mod sweeps;
 mod transactions;
 pub mod written_once;
 
-pub use crate::workload::NOT_A_REPLICA;
-pub(crate) use catch_up::PAUSE;
-pub use catch_up::{CatchUp, Turn};
-pub use elements::{ElementsGenerator, Share};
+pub(crate) use catch_up::{CatchUp, PAUSE, Turn};
+pub(crate) use elements::{ElementsGenerator, Share};
 pub(crate) use epochs::{Epochs, KeyLog, Life};
-pub(crate) use final_phase::FinalPhase;
-pub use final_phase::{Ending, OpenWrites, final_reads};
+pub use final_phase::final_reads;
+pub(crate) use final_phase::{Ending, FinalPhase, OpenWrites};
 pub use final_reads::FinalReads;
 pub(crate) use final_reads::{GIVE_UP_AFTER, refused_by_cap};
-pub use growler_checker::history::REPLICA_READ;
-pub use keys::{KeyPool, KeyState, MAX_INDETERMINATE};
+pub use keys::{KeyPool, KeyState};
 pub(crate) use last_seen::Seen;
-pub use node_choice::Hops;
-pub use popularity::Sampler;
+pub(crate) use node_choice::Hops;
+pub(crate) use popularity::Sampler;
 pub(crate) use recent::Recent;
 pub(crate) use regions::Regions;
-pub use replica_reads::{ReplicaReads, SETTLES_WITHIN, Through};
+pub(crate) use replica_reads::{ReplicaReads, SETTLES_WITHIN, Through};
 pub(crate) use sweeps::{FinalSweeps, Progress, Sweep};
 pub(crate) use transactions::TransactionGenerator;
 
@@ -59,7 +56,7 @@ pub(crate) mod prelude {
 }
 
 /// How long a generator lets a worker wait when it has nothing for it now.
-pub const IDLE: Duration = Duration::from_millis(20);
+pub(crate) const IDLE: Duration = Duration::from_millis(20);
 
 /// An operation with only a function and an argument.
 #[must_use]
@@ -79,7 +76,7 @@ pub fn invocation(f: impl Into<Name>, value: serde_json::Value) -> Invocation {
 
 /// One request for all of these operations, of which there is at least one.
 #[must_use]
-pub fn together(mut all: Vec<Invocation>) -> Invocation {
+pub(crate) fn together(mut all: Vec<Invocation>) -> Invocation {
     let with = all.split_off(1);
     let first = all.remove(0);
     Invocation { with, ..first }
@@ -87,7 +84,7 @@ pub fn together(mut all: Vec<Invocation>) -> Invocation {
 
 /// An eventually consistent read of this key.
 #[must_use]
-pub fn eventual_read(key: &Key) -> Invocation {
+pub(crate) fn eventual_read(key: &Key) -> Invocation {
     Invocation {
         key: Some(key.clone()),
         consistency: Some(Consistency::Eventual),

@@ -15,7 +15,7 @@ use crate::dynamodb::{Client, Failure, Item, Number, Outcome};
 use crate::set_up::error::SetUpError;
 use crate::set_up::retry::Retrier;
 use crate::tables::{ItemKey, Table, Tables};
-pub use crate::workload::Service;
+use crate::workload::Service;
 
 /// The partition name for a server that reports none.
 pub const WHOLE: &str = "all";

@@ -1,7 +1,7 @@
 //! Maps a store's replication mode, settings and faults to the strongest consistency model that it promises each workload.
 //!
 //! Violating a model that a system never promised proves nothing, so `--promise` defaults to the model that it does promise. The first row of
-//! [`PROMISES`] that applies decides; if it promises nothing, the user must name a model. [`guarantees()`] says which of
+//! [`PROMISES`] that applies decides; if it promises nothing, the user must name a model. [`GUARANTEES`] says which of
 //! the four session guarantees the quorum mode gives, and why it lacks the others.
 //!
 //! Rows state only what follows from a store's design. Measurements belong in reports.
@@ -17,7 +17,7 @@ use crate::builtin::WORKLOADS;
 use crate::descriptor::Descriptor;
 use crate::descriptor::promised::{CONVERGES, LINEARIZABLE, NO_HINT, NO_REPAIR, ONE_REGION};
 pub use crate::descriptor::promised::{Row, When};
-pub use guarantees::{GUARANTEES, Guarantee, GuaranteeRow, guarantees};
+pub use guarantees::{GUARANTEES, Guarantee, GuaranteeRow};
 
 /// What is tested, as far as promises go.
 #[derive(Debug, Clone, Copy)]
@@ -34,7 +34,7 @@ pub struct System<'a> {
 const GENERAL: [Row; 5] = [LINEARIZABLE, NO_REPAIR, NO_HINT, CONVERGES, ONE_REGION];
 
 /// What is promised: the rows of each descriptor, and then the general ones. The first row that applies decides.
-pub const PROMISES: &[Row] = &rows::<{ count_rows() }>();
+pub(crate) const PROMISES: &[Row] = &rows::<{ count_rows() }>();
 
 const fn own_rows(workload: &Descriptor) -> &'static [Row] {
     match &workload.dynamodb {

@@ -30,8 +30,8 @@ pub(crate) use owned::add_index;
 pub(crate) use regions::Replicated;
 pub use tracker::{TABLE_WAIT, Tracker};
 
-use crate::dynamodb::request::{DescribeTable, Expressions, GetItem, PutItem, TableDescription};
-use crate::dynamodb::{Client, Failure, Number, Request, Text};
+use crate::dynamodb::request::{DescribeTable, Expressions, GetItem, PutItem, Request, TableDescription};
+use crate::dynamodb::{Client, Failure, Number, Text};
 use crate::set_up::error::SetUpError;
 use crate::set_up::retry::{PAUSE_AFTER_REJECTION, Retrier};
 use existing::Existing;

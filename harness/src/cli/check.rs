@@ -37,7 +37,7 @@ use growler_results::objective::{Assessment, Objective};
 use growler_results::schema::Versioned;
 use growler_results::verdict::{Expectations, Results, Verdict};
 use growler_results::{RecordedRun, TestFile};
-use growler_workloads::dynamodb::outcome::is_refusal;
+use growler_workloads::dynamodb::is_refusal;
 use serde_json::Value;
 use tracing::info;
 

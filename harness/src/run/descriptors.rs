@@ -24,7 +24,7 @@ use crate::spec::{TestSpec, needs};
 /// The descriptors that growler always needs: standard streams, the runtime, signals, the history, the scratch directory's
 /// lock, and a file that is being written.
 const OF_A_PROCESS: u64 = 32;
-/// The largest number of kinds of request that a probe makes ([`growler_workloads::probe::Service`]).
+/// The largest number of kinds of request that a probe makes ([`growler_workloads::workload::Service`]).
 const SERVICES: u64 = 3;
 /// The connections of a node to one peer: it keeps two, and dials a new one before the old one has ended.
 const PER_PEER: u64 = 4;

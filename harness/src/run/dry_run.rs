@@ -15,9 +15,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use growler_workloads::builtin::api::sweep_ids;
-use growler_workloads::descriptor::Descriptor;
-use growler_workloads::descriptor::TableKind;
 use growler_workloads::descriptor::cost::Spending;
+use growler_workloads::descriptor::{Descriptor, TableKind};
 use growler_workloads::permissions::{Policy, actions};
 
 use crate::clock::nanoseconds;

@@ -21,7 +21,7 @@ use futures_util::future::join_all;
 use growler_nemesis::{ActiveFault, Roster};
 use growler_results::verdict::errors::ErrorCounts;
 use growler_results::verdict::node_events::{NodeEvent, Occasion, Period, Probe, ProbeRequest, Round, Time};
-use growler_workloads::probe::Service;
+use growler_workloads::workload::Service;
 use parking_lot::Mutex;
 use tokio::sync::{Semaphore, watch};
 use tokio::task::JoinSet;

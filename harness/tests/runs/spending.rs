@@ -12,10 +12,11 @@ use growler_workloads::descriptor::Descriptor;
 use growler_workloads::dynamodb::exchange::{self, Exchange};
 use growler_workloads::dynamodb::{Caps, Client, ClientConfig, ClientFactory, Endpoint, Identity};
 use growler_workloads::permissions::Policy;
-use growler_workloads::probe::{Canary, Service};
+use growler_workloads::probe::Canary;
 use growler_workloads::tables::{self, Tables};
 use growler_workloads::workload::{
-    Completion, Context, Deadline, Generator, Invocation, Journal, Mode, Next, Popularity, Shape, Workload,
+    Completion, Context, Deadline, Generator, Invocation, Journal, Mode, Next, Popularity, Service, Shape,
+    Workload,
 };
 use serde_json::{Value, json};
 

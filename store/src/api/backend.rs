@@ -21,8 +21,8 @@ use sha2::{Digest, Sha256};
 pub use self::error::{BackendError, Limit};
 use crate::bugs::Bugs;
 use crate::item::index::IndexId;
-use crate::item::key::KeyRange;
-use crate::item::{Item, KeyValue, PrimaryKey, SortCondition, TableSchema, key};
+use crate::item::key::{KeyRange, KeyValue, PrimaryKey, SortCondition};
+use crate::item::{Item, TableSchema, key};
 use crate::mutation::{Mutation, MutationRefused, MutationReply};
 use crate::record::{ShardPart, ShardRead};
 
@@ -287,7 +287,7 @@ pub struct Transaction {
 impl Transaction {
     /// A hash of the mutations, to detect a token that is reused for others.
     #[must_use]
-    pub fn fingerprint(&self) -> u128 {
+    pub(crate) fn fingerprint(&self) -> u128 {
         let bytes = postcard::to_stdvec(&self.mutations).unwrap_or_default();
         let hash = Sha256::digest(bytes);
         hash.iter().take(16).fold(0, |number, byte| number << 8 | u128::from(*byte))

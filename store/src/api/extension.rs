@@ -16,19 +16,19 @@ use super::api_error::ApiError;
 use super::backend::{Ask, Extension};
 
 /// Overrides the quorum: `r=2`, `w=1`, or both with a comma.
-pub const QUORUM_HEADER: HeaderName = HeaderName::from_static("x-growler-quorum");
+pub(crate) const QUORUM_HEADER: HeaderName = HeaderName::from_static("x-growler-quorum");
 /// The causal context: that of a write in a request, the client's new one in a response.
-pub const CONTEXT_HEADER: HeaderName = HeaderName::from_static("x-growler-context");
+pub(crate) const CONTEXT_HEADER: HeaderName = HeaderName::from_static("x-growler-context");
 /// `all` in a request of GetItem; in a response, how many versions there are.
-pub const SIBLINGS_HEADER: HeaderName = HeaderName::from_static("x-growler-siblings");
+pub(crate) const SIBLINGS_HEADER: HeaderName = HeaderName::from_static("x-growler-siblings");
 /// `local` in a request of GetItem: this node's own row.
-pub const REPLICA_HEADER: HeaderName = HeaderName::from_static("x-growler-replica");
+pub(crate) const REPLICA_HEADER: HeaderName = HeaderName::from_static("x-growler-replica");
 /// In a response: the context, to be read by people and checkers.
-pub const CLOCK_HEADER: HeaderName = HeaderName::from_static("x-growler-clock");
+pub(crate) const CLOCK_HEADER: HeaderName = HeaderName::from_static("x-growler-clock");
 /// In a response: the versions read, or the one written.
-pub const VERSION_HEADER: HeaderName = HeaderName::from_static("x-growler-version");
+pub(crate) const VERSION_HEADER: HeaderName = HeaderName::from_static("x-growler-version");
 /// In a response: the time of what is shown or written, `nanoseconds,node`.
-pub const TIMESTAMP_HEADER: HeaderName = HeaderName::from_static("x-growler-timestamp");
+pub(crate) const TIMESTAMP_HEADER: HeaderName = HeaderName::from_static("x-growler-timestamp");
 
 /// The extension's headers of one request, each well-formed.
 #[derive(Debug, Default)]

@@ -16,9 +16,9 @@ use super::backend::{
     TableDescription, TableStatus, Together, Transacted, Transaction, Written,
 };
 use crate::compile_time::collect_tree::CollectTree;
-use crate::item::key::{KeyRange, is_void};
+use crate::item::key::{KeyRange, PrimaryKey, is_void};
 use crate::item::size::item_size;
-use crate::item::{Item, PrimaryKey, TableSchema};
+use crate::item::{Item, TableSchema};
 use crate::mutation::{Applied, Change, Mutation, apply};
 use crate::record::{Record, ShardPart, ShardRead};
 

@@ -31,9 +31,7 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 use super::api_error::ApiError;
-use super::arn;
 use super::backend::{Backend, Extension};
-use super::extension;
 use super::features::Features;
 use super::handlers::global_tables;
 use super::operations::Operation;
@@ -42,10 +40,11 @@ use super::response::reply::Reply;
 use super::transport::body::{BodyError, BodyPool};
 use super::transport::client_limits::Bounds;
 use super::transport::signature;
+use super::{arn, extension};
 use crate::world::{BoxStream, Clock, HttpTimer, Listener, Seldom, Spawn};
 
 /// The response header that names the partition which decided the request.
-pub const PARTITION_HEADER: &str = "x-growler-partition";
+pub(crate) const PARTITION_HEADER: &str = "x-growler-partition";
 
 const CONFLICTS: &str = "/growler/conflicts/";
 

@@ -167,7 +167,7 @@ impl Operand {
 impl Update {
     /// Whether it takes something away and adds nothing. Such an update does not create an item.
     #[must_use]
-    pub fn only_removes(&self) -> bool {
+    pub(crate) fn only_removes(&self) -> bool {
         let removes = !self.remove.is_empty() || !self.delete.is_empty();
         removes && self.set.is_empty() && self.add.is_empty()
     }

@@ -6,7 +6,8 @@
 use super::ast::{Comparator, Condition, Operand, Path};
 use super::error::ExpressionError;
 use crate::item::composite::MAX_PARTS;
-use crate::item::{AttributeValue, KeyAttribute, KeyValue, SortCondition, TableSchema};
+use crate::item::key::{KeyAttribute, KeyValue, SortCondition};
+use crate::item::{AttributeValue, TableSchema};
 
 /// The key conditions of a query, not yet checked against a table.
 #[derive(Clone, Debug, PartialEq)]

@@ -71,7 +71,7 @@ impl TableSchema {
     }
 
     /// Checks that the item's index key attributes, which may be absent, are valid keys.
-    pub fn check_indexed(&self, item: &Item) -> Result<(), SchemaMismatch> {
+    pub(crate) fn check_indexed(&self, item: &Item) -> Result<(), SchemaMismatch> {
         for index in self.extras.indexes() {
             let limits =
                 [(MAX_HASH_KEY, SchemaMismatch::HashTooLong), (MAX_SORT_KEY, SchemaMismatch::RangeTooLong)];

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use super::index::Index;
 
 /// The number of a stream; no two of a table have the same.
-pub type StreamId = u64;
+pub(crate) type StreamId = u64;
 
 /// How many streams of a table are remembered, that which takes records included.
 const MAX_STREAMS: usize = 8;
@@ -86,7 +86,7 @@ impl Extras {
     }
 
     /// Sets the creation time of streams that have no number yet, in milliseconds since 1970.
-    pub fn date(&mut self, now_ms: u64) {
+    pub(crate) fn date(&mut self, now_ms: u64) {
         self.streams.iter_mut().filter(|stream| stream.id == 0).for_each(|stream| stream.created_ms = now_ms);
     }
 

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use super::key::{END, KeyAttribute, KeyRange, KeyValue, SortCondition, after_prefix};
 
 /// The number of an index. It is never reused, and differs from every table's.
-pub type IndexId = u64;
+pub(crate) type IndexId = u64;
 
 /// A secondary index of a table.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -44,7 +44,7 @@ pub enum Projected {
 
 impl Index {
     /// Its keys, hash first. A multi-attribute key appears as one virtual binary attribute.
-    pub fn key_attributes(&self) -> impl Iterator<Item = &KeyAttribute> {
+    pub(crate) fn key_attributes(&self) -> impl Iterator<Item = &KeyAttribute> {
         std::iter::once(&self.hash).chain(self.range.as_ref())
     }
 

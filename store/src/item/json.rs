@@ -257,7 +257,7 @@ fn check_members(raw: RawItem, depth: usize) -> Result<Item, ValueError> {
 }
 
 /// Checks that an attribute's name is neither empty nor too long.
-pub fn check_name(name: &str) -> Result<(), ValueError> {
+pub(crate) fn check_name(name: &str) -> Result<(), ValueError> {
     match name.len() {
         0 => Err(ValueError::EmptyName),
         1..=MAX_NAME => Ok(()),

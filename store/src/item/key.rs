@@ -17,9 +17,9 @@ use super::value::AttributeValue;
 use crate::hash::Hasher;
 
 /// The longest hash key, in bytes.
-pub const MAX_HASH_KEY: usize = 2048;
+pub(crate) const MAX_HASH_KEY: usize = 2048;
 /// The longest sort key, in bytes.
-pub const MAX_SORT_KEY: usize = 1024;
+pub(crate) const MAX_SORT_KEY: usize = 1024;
 
 /// What ends an escaped key value.
 pub(super) const END: [u8; 2] = [0, 0];
@@ -103,7 +103,7 @@ pub type KeyRange = (Bound<Vec<u8>>, Bound<Vec<u8>>);
 impl KeyValue {
     /// The key value that an attribute value is, if it is a string, a number or binary.
     #[must_use]
-    pub fn from_attribute(value: &AttributeValue) -> Option<Self> {
+    pub(crate) fn from_attribute(value: &AttributeValue) -> Option<Self> {
         match value {
             AttributeValue::S(text) => Some(Self::S(text.clone())),
             AttributeValue::N(number) => Some(Self::N(*number)),
@@ -114,7 +114,7 @@ impl KeyValue {
 
     /// The same as an attribute value.
     #[must_use]
-    pub fn to_attribute(&self) -> AttributeValue {
+    pub(crate) fn to_attribute(&self) -> AttributeValue {
         match self {
             Self::S(text) => AttributeValue::S(text.clone()),
             Self::N(number) => AttributeValue::N(*number),
@@ -263,7 +263,7 @@ pub fn resume(range: KeyRange, start: &PrimaryKey, forward: bool) -> KeyRange {
 
 /// The part of a range that comes after the storage key `at` in the direction asked for.
 #[must_use]
-pub fn resume_at(range: KeyRange, at: Vec<u8>, forward: bool) -> KeyRange {
+pub(crate) fn resume_at(range: KeyRange, at: Vec<u8>, forward: bool) -> KeyRange {
     let bytes = |bound: &Bound<Vec<u8>>| match bound {
         Bound::Included(key) | Bound::Excluded(key) => Some(key.clone()),
         Bound::Unbounded => None,
@@ -279,7 +279,7 @@ pub fn resume_at(range: KeyRange, at: Vec<u8>, forward: bool) -> KeyRange {
 
 /// The first and the last partition hash that a key in a range can have.
 #[must_use]
-pub fn hashes(range: &KeyRange) -> (u64, u64) {
+pub(crate) fn hashes(range: &KeyRange) -> (u64, u64) {
     let hash = |key: &[u8], fill: u8| {
         let mut bytes = [fill; 8];
         let length = key.len().min(8);

@@ -123,7 +123,7 @@ impl Number {
 
     /// Whether it is below zero.
     #[must_use]
-    pub fn is_negative(&self) -> bool {
+    pub(crate) fn is_negative(&self) -> bool {
         self.negative
     }
 

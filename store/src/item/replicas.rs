@@ -231,7 +231,8 @@ fn adopt(schema: &mut TableSchema, other: &TableSchema) {
 mod tests {
     use super::*;
     use crate::item::definition::Settings;
-    use crate::item::{Billing, Extras, KeyAttribute, KeyType};
+    use crate::item::key::{KeyAttribute, KeyType};
+    use crate::item::{Billing, Extras};
 
     /// A table in region a, and the replica that it is creating in b.
     fn source_and_replica() -> (TableDefinition, TableDefinition) {

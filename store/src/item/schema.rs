@@ -5,8 +5,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::extras::Extras;
-pub use super::key::{KeyAttribute, KeyType};
-use super::key::{KeyValue, MAX_HASH_KEY, MAX_SORT_KEY, PrimaryKey};
+use super::key::{KeyAttribute, KeyType, KeyValue, MAX_HASH_KEY, MAX_SORT_KEY, PrimaryKey};
 use super::value::Item;
 
 /// How a table is paid for.
@@ -110,12 +109,12 @@ pub enum SchemaMismatch {
 impl TableSchema {
     /// Whether an attribute belongs to the key.
     #[must_use]
-    pub fn is_key(&self, name: &str) -> bool {
+    pub(crate) fn is_key(&self, name: &str) -> bool {
         self.hash.name == name || self.range.as_ref().is_some_and(|range| range.name == name)
     }
 
     /// The key attributes, hash first.
-    pub fn key_attributes(&self) -> impl Iterator<Item = &KeyAttribute> {
+    pub(crate) fn key_attributes(&self) -> impl Iterator<Item = &KeyAttribute> {
         std::iter::once(&self.hash).chain(self.range.as_ref())
     }
 
@@ -163,7 +162,7 @@ impl TableSchema {
 
     /// The key as a map of attributes, as in `LastEvaluatedKey`.
     #[must_use]
-    pub fn key_map(&self, key: &PrimaryKey) -> Item {
+    pub(crate) fn key_map(&self, key: &PrimaryKey) -> Item {
         let mut map = Item::from([(self.hash.name.clone(), key.hash.to_attribute())]);
         if let (Some(attribute), Some(value)) = (&self.range, &key.range) {
             map.insert(attribute.name.clone(), value.to_attribute());

@@ -10,10 +10,11 @@ use std::io;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
+use crate::item::TableSchema;
 use crate::item::archiving::Archiving;
 use crate::item::definition::{Settings, TableDefinition};
+use crate::item::key::{KeyAttribute, KeyType};
 use crate::item::throughput::{OnDemand, OnDemandLimits};
-use crate::item::{Extras, KeyAttribute, KeyType, TableSchema};
 
 /// By index name. The table's own limits are under the empty name.
 const LIMITS: &str = "";
@@ -118,23 +119,10 @@ impl KeyAttribute {
     }
 }
 
-impl Extras {
-    /// Whether a change of an item changes anything besides.
-    pub fn follow_changes(&self) -> bool {
-        !self.local.is_empty() || self.remembers_changes()
-    }
-
-    /// Whether a change of an item must be remembered: for a stream, global indexes, other regions or the archive.
-    pub fn remembers_changes(&self) -> bool {
-        let is_exported = self.tags.contains_key(GLOBAL) || self.tags.contains_key(ARCHIVING);
-        !self.global.is_empty() || self.stream().is_some() || is_exported
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::item::Billing;
+    use crate::item::{Billing, Extras};
     use crate::leader::protocol::command::{TableEntry, TableState};
     use crate::leader::protocol::row_format::{decode, encode};
     use crate::leader::protocol::table::Table;

@@ -9,7 +9,7 @@ use super::number::Number;
 use super::value::{AttributeValue, Item};
 
 /// The largest item, in bytes: names and values, 400 KB.
-pub const MAX_ITEM: usize = 400 * 1024;
+pub(crate) const MAX_ITEM: usize = 400 * 1024;
 
 /// The bytes an item counts for.
 #[must_use]
@@ -19,7 +19,7 @@ pub fn item_size(item: &Item) -> usize {
 
 /// The bytes a value counts for, without its name.
 #[must_use]
-pub fn value_size(value: &AttributeValue) -> usize {
+pub(crate) fn value_size(value: &AttributeValue) -> usize {
     match value {
         AttributeValue::S(text) => text.len(),
         AttributeValue::N(number) => number_size(number),
@@ -37,13 +37,13 @@ pub fn value_size(value: &AttributeValue) -> usize {
 
 /// The capacity units of a strong read of this many bytes: one per 4 KB begun, one at least.
 #[must_use]
-pub fn read_units(bytes: usize) -> f64 {
+pub(crate) fn read_units(bytes: usize) -> f64 {
     units(bytes, 4096)
 }
 
 /// The capacity units of a write of this many bytes: one per KB begun, one at least.
 #[must_use]
-pub fn write_units(bytes: usize) -> f64 {
+pub(crate) fn write_units(bytes: usize) -> f64 {
     units(bytes, 1024)
 }
 

@@ -15,7 +15,7 @@ use super::number::Number;
 pub type Item = BTreeMap<String, AttributeValue>;
 
 /// How many levels an attribute may have: the lists and maps around a value, and the value.
-pub const MAX_DEPTH: usize = 32;
+pub(crate) const MAX_DEPTH: usize = 32;
 
 /// One value of DynamoDB's type system.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -45,7 +45,7 @@ pub enum AttributeValue {
 impl AttributeValue {
     /// The type's name on the wire: `S`, `N`, `B`, `BOOL`, `NULL`, `L`, `M`, `SS`, `NS` or `BS`.
     #[must_use]
-    pub fn type_name(&self) -> &'static str {
+    pub(crate) fn type_name(&self) -> &'static str {
         match self {
             Self::S(_) => "S",
             Self::N(_) => "N",

@@ -38,12 +38,12 @@ use super::protocol::wire::{CATALOGUE, GroupId};
 use super::route::{Router, unavailable};
 use super::state_machine::catalogue::by_name;
 use super::tables::Tables;
-use crate::api::backend::{Limit, Together, Transaction};
-use crate::api::{BackendError, Consistency};
+use crate::api::backend::{BackendError, Consistency, Limit, Together, Transaction};
 use crate::bugs::Bug;
+use crate::item::Billing;
 use crate::item::definition::TableDefinition;
+use crate::item::key::PrimaryKey;
 use crate::item::size::{item_size, read_units};
-use crate::item::{Billing, PrimaryKey};
 use crate::leader::options::{CapacityOptions, Scaling};
 use crate::mutation::Throttled;
 

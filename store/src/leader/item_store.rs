@@ -19,14 +19,14 @@ use super::tables::Tables;
 use super::transactions::coordinator::Coordinator;
 use super::transactions::reader::Reader;
 use crate::api::backend::{
-    Got, IndexRange, Page, QueryRange, ScanRange, Together, Transacted, Transaction, Written,
+    BackendError, Consistency, Got, IndexRange, Page, QueryRange, ScanRange, Together, Transacted,
+    Transaction, Written,
 };
-use crate::api::{BackendError, Consistency};
 use crate::bugs::Bug;
 use crate::item::index::IndexId;
-use crate::item::key::{KeyRange, hashes};
+use crate::item::key::{KeyRange, KeyValue, PrimaryKey, hashes};
 use crate::item::size::item_size;
-use crate::item::{Item, KeyValue, Number, PrimaryKey};
+use crate::item::{Item, Number};
 use crate::mutation::Mutation;
 
 /// Serves requests on items.

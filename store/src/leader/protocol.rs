@@ -3,7 +3,7 @@
 pub mod cluster_message;
 pub mod command;
 pub(crate) mod control;
-pub mod derived;
+pub(crate) mod derived;
 pub(crate) mod encoding;
 pub(crate) mod global_items;
 pub mod group;

@@ -36,7 +36,7 @@ use super::raft::peers::Peers;
 use super::raft::raft_group::RaftGroup;
 use super::state_machine::query;
 use super::state_machine::state::NoSuchTable;
-use crate::api::BackendError;
+use crate::api::backend::BackendError;
 use crate::bugs::{Bug, Bugs};
 use crate::compile_time::erased::Erased;
 use crate::peer::{CallError, Connector};
@@ -53,7 +53,7 @@ const LOOKUP: Duration = Duration::from_millis(400);
 pub(crate) type Split<T> = BTreeMap<GroupId, (Vec<usize>, Vec<T>)>;
 
 /// Routes operations to group leaders, and holds this node's replicas.
-pub struct Router {
+pub(crate) struct Router {
     pub(crate) me: NodeId,
     pub(crate) clock: Arc<dyn Clock>,
     map: watch::Sender<Arc<PartitionMap>>,

@@ -18,9 +18,8 @@ use super::raft::snapshot_transfer::Transfers;
 use super::route::Router;
 use super::state_machine::machine::SnapshotContent;
 use super::topology::founding::Confirmation;
-use super::topology::joining;
-use super::topology::moves;
-use crate::api::BackendError;
+use super::topology::{joining, moves};
+use crate::api::backend::BackendError;
 use crate::peer::Service;
 
 pub(crate) struct PeerService {

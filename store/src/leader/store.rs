@@ -14,24 +14,23 @@ use super::protocol::map::PartitionState;
 use super::protocol::operation::{Operation, Outcome};
 use super::protocol::table::Table;
 use super::protocol::wire::GroupId;
-pub use super::protocol::wire::{CATALOGUE, partition_name};
 use super::route::{Router, odd};
 use super::tables::{Tables, unfinished};
 use crate::api::backend::{
-    Alteration, Got, IndexRange, Page, QueryRange, ScanRange, TableDescription, Together, Transacted,
-    Transaction, Written,
+    Alteration, Ask, Backend, BackendError, Consistency, Got, IndexRange, Page, QueryRange, ScanRange,
+    TableDescription, Together, Transacted, Transaction, Written,
 };
-use crate::api::{Ask, Backend, BackendError, Consistency};
 use crate::bugs::{Bug, Bugs};
+use crate::item::TableSchema;
 use crate::item::definition::TableDefinition;
 use crate::item::global::GlobalTable;
+use crate::item::key::PrimaryKey;
 use crate::item::replicas::revise;
-use crate::item::{PrimaryKey, TableSchema};
 use crate::mutation::Mutation;
 use crate::record::{ShardPart, ShardRead};
 
 /// The API backend of one leader-mode node.
-pub struct LeaderStore {
+pub(crate) struct LeaderStore {
     pub(super) router: Arc<Router>,
     pub(crate) tables: Arc<Tables>,
     pub(super) items: LeaderItems,

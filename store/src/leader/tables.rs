@@ -14,7 +14,7 @@ use super::protocol::wire::CATALOGUE;
 use super::route::partitions::in_all;
 use super::route::{Router, odd};
 use super::state_machine::catalogue::by_name;
-use crate::api::BackendError;
+use crate::api::backend::BackendError;
 use crate::item::definition::TableDefinition;
 
 /// How often unfinished tables are checked, and so how long their initiator has before the leader takes over.

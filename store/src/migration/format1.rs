@@ -13,7 +13,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::compile_time::collect_tree::CollectTree;
 use crate::engine::{Converter, EngineError, GroupId, GroupRead, GroupRows, TableId, Value};
-use crate::item::{Billing, Extras, Item, KeyAttribute, TableSchema};
+use crate::item::key::KeyAttribute;
+use crate::item::{Billing, Extras, Item, TableSchema};
 use crate::leader::protocol::command::{Command, TableEntry, TableState};
 use crate::leader::protocol::log_encoding::format_1_name;
 use crate::leader::protocol::types::{Entry, LogId, NodeId, StoredMembership};

@@ -6,7 +6,8 @@
 use super::error::StatementError;
 use super::statement::{Change, Select, Write};
 use crate::expression::{Comparator, Condition, KeyCondition, Operand, Path};
-use crate::item::{Item, PrimaryKey, TableSchema};
+use crate::item::key::PrimaryKey;
+use crate::item::{Item, TableSchema};
 use crate::mutation::{Action, Mutation};
 
 const MAX_HASH_VALUES: usize = 50;
@@ -52,7 +53,10 @@ impl Select {
     }
 
     /// The key of the one item that the statement selects, and the remaining condition.
-    pub fn one_item(&self, schema: &TableSchema) -> Result<(PrimaryKey, Option<Condition>), StatementError> {
+    pub(crate) fn one_item(
+        &self,
+        schema: &TableSchema,
+    ) -> Result<(PrimaryKey, Option<Condition>), StatementError> {
         let mut conditions = self.conditions.clone();
         let key = take_key(&mut conditions, schema)?;
         Ok((key, joined(conditions)))
@@ -60,7 +64,7 @@ impl Select {
 
     /// Whether no more than one item can be meant.
     #[must_use]
-    pub fn is_of_one_item(&self, schema: &TableSchema) -> bool {
+    pub(crate) fn is_of_one_item(&self, schema: &TableSchema) -> bool {
         schema.key_attributes().all(|key| self.conditions.iter().any(|one| is_on_key(one, &key.name, true)))
     }
 }

@@ -93,7 +93,7 @@ impl Link {
 
     /// How long ago the peer was heard last on this link; only a link with open calls listens.
     #[must_use]
-    pub fn silence(&self) -> Duration {
+    pub(crate) fn silence(&self) -> Duration {
         self.world.clock.now() - *self.heard.lock()
     }
 

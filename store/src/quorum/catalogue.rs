@@ -13,7 +13,7 @@ use crate::hash::Hasher;
 use crate::item::TableSchema;
 
 /// A table's number: a hash of its name, the time and the node of its creation.
-pub type TableId = u64;
+pub(crate) type TableId = u64;
 
 /// The numbers below this one belong to the store itself.
 const RESERVED: TableId = 16;
@@ -101,7 +101,7 @@ impl Catalogue {
 
     /// Whether this table's rows are to be kept. Those of a table that is still unknown are.
     #[must_use]
-    pub fn keeps(&self, id: TableId) -> bool {
+    pub(crate) fn keeps(&self, id: TableId) -> bool {
         !self.dropped.contains(&id)
     }
 
@@ -129,7 +129,8 @@ impl Catalogue {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::item::{Billing, Extras, KeyAttribute, KeyType};
+    use crate::item::key::{KeyAttribute, KeyType};
+    use crate::item::{Billing, Extras};
 
     fn entry(name: &str, created_ns: i64, node: &str) -> TableEntry {
         let hash = KeyAttribute { name: String::from("k"), kind: KeyType::S };

@@ -25,9 +25,9 @@ use super::store::QuorumStore;
 use super::version::Rules;
 use super::wire::Request;
 use crate::admin::Administered;
-use crate::api::Backend;
+use crate::api::backend::Backend;
 use crate::compile_time::collect_tree::CollectTree;
-use crate::item::PrimaryKey;
+use crate::item::key::PrimaryKey;
 use crate::member::{Foundation, Member, MemberError, Plan};
 use crate::world::World;
 

@@ -56,7 +56,7 @@ impl Identity for Name {
 type Detector = Foca<Name, PostcardCodec, ChaCha8Rng, NoCustomBroadcast>;
 
 /// Sends a message to a node, best effort and without blocking.
-pub type Send = Arc<dyn Fn(String, Bytes) + std::marker::Send + Sync>;
+pub(crate) type Send = Arc<dyn Fn(String, Bytes) + std::marker::Send + Sync>;
 
 /// How fast failures are noticed.
 #[derive(Clone, Copy, Debug)]
@@ -124,7 +124,7 @@ impl Membership {
     }
 
     /// Takes a message from another node.
-    pub fn hear(&self, message: &[u8]) {
+    pub(crate) fn hear(&self, message: &[u8]) {
         self.act(|detector, runtime| detector.handle_data(message, runtime));
     }
 
@@ -136,7 +136,7 @@ impl Membership {
 
     /// The other nodes, and whether each is believed to be up.
     #[must_use]
-    pub fn view(&self) -> BTreeMap<String, bool> {
+    pub(crate) fn view(&self) -> BTreeMap<String, bool> {
         self.inner.up.read().clone()
     }
 

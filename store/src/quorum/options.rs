@@ -77,7 +77,7 @@ impl Options {
     /// The longest time until every connected node sees a stopped one as down: a round of probes (one node every two gossip
     /// intervals), the suspicion time, and five intervals to spread the result.
     #[must_use]
-    pub fn detection_bound(&self, nodes: usize) -> Duration {
+    pub(crate) fn detection_bound(&self, nodes: usize) -> Duration {
         let nodes = u32::try_from(nodes).unwrap_or(u32::MAX);
         self.suspect_for + self.gossip_every.saturating_mul(2).saturating_mul(nodes) + self.gossip_every * 5
     }

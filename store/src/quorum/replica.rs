@@ -32,9 +32,10 @@ use self::log::{Change, Entry};
 pub use self::pages::{Limits, States};
 use super::catalogue::{Catalogue, Merged, TableEntry, TableId};
 use super::hints::{HINTS, HintKey, Key};
+use super::options::Resolve;
 use super::paxos::Acceptor;
 use super::ring::Ring;
-use super::version::{Actor, Context, Resolve, Rules, State, Version, Write, take_batch};
+use super::version::{Actor, Context, Rules, State, Version, Write, take_batch};
 use crate::bugs::Bug;
 use crate::engine::{Engine, GroupId, GroupRows, GroupWal};
 use crate::hash::Hasher;
@@ -293,7 +294,7 @@ impl Replica {
     }
 
     /// A number that this node never uses twice, and that is greater than all before.
-    pub fn draw_epoch(&self) -> io::Result<(u64, Durable)> {
+    pub(crate) fn draw_epoch(&self) -> io::Result<(u64, Durable)> {
         let mut live = self.inner.live.lock();
         let epoch = live.next_epoch;
         live.next_epoch += 1;
@@ -307,7 +308,7 @@ impl Replica {
     }
 
     /// Merges a catalogue entry, and drops the rows of a table that it deletes or replaces.
-    pub fn merge_table(&self, entry: TableEntry) -> io::Result<(Merged, Durable)> {
+    pub(crate) fn merge_table(&self, entry: TableEntry) -> io::Result<(Merged, Durable)> {
         let mut live = self.inner.live.lock();
         let merged = self.inner.tables.write().merge(entry);
         let mut changes = Vec::new();

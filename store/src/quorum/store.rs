@@ -13,14 +13,17 @@ use super::catalogue::TableEntry;
 use super::node::QuorumNode;
 use super::requests::extension::extension;
 use super::ring::partition_name;
-use crate::api::backend::{Ask, Got, Page, QueryRange, ScanRange, TableDescription, TableStatus, Written};
-use crate::api::{Backend, BackendError, Consistency};
+use crate::api::backend::{
+    Ask, Backend, BackendError, Consistency, Got, Page, QueryRange, ScanRange, TableDescription, TableStatus,
+    Written,
+};
 use crate::item::definition::TableDefinition;
-use crate::item::{Extras, PrimaryKey, TableSchema};
+use crate::item::key::PrimaryKey;
+use crate::item::{Extras, TableSchema};
 use crate::mutation::Mutation;
 
 /// The API backend of one quorum-mode node.
-pub struct QuorumStore {
+pub(crate) struct QuorumStore {
     pub(crate) node: Arc<QuorumNode>,
 }
 

@@ -17,7 +17,7 @@ use rand::RngExt;
 use super::catalogue::TableEntry;
 use super::node::QuorumNode;
 use super::wire::{Answer, Request};
-use crate::api::BackendError;
+use crate::api::backend::BackendError;
 
 /// How often a node exchanges catalogues with a random peer.
 const EVERY: Duration = Duration::from_millis(500);

@@ -27,8 +27,7 @@ use serde::{Deserialize, Serialize};
 
 pub use clock::{Actor, BadContext, Clock, Context, Dot};
 
-pub use super::options::Resolve;
-
+use super::options::Resolve;
 use crate::api::backend::Timestamp;
 use crate::bugs::{Bug, Bugs};
 use crate::hash::Hasher;

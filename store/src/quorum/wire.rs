@@ -80,6 +80,6 @@ pub enum Answer {
 }
 
 /// Encodes a request or a response. It never fails for the types of this module.
-pub fn encode<T: Serialize>(value: &T) -> Result<Bytes, postcard::Error> {
+pub(crate) fn encode<T: Serialize>(value: &T) -> Result<Bytes, postcard::Error> {
     postcard::to_stdvec(value).map(Bytes::from)
 }

@@ -39,7 +39,7 @@ pub struct Mono(pub u64);
 
 impl Mono {
     /// The time from `earlier` to this point, zero when `earlier` is later.
-    pub fn saturating_since(self, earlier: Mono) -> Duration {
+    pub(crate) fn saturating_since(self, earlier: Mono) -> Duration {
         Duration::from_nanos(self.0.saturating_sub(earlier.0))
     }
 }

@@ -63,7 +63,7 @@ pub struct ClockPage {
 
 impl ClockPage {
     /// What drift has added to the node's clock at the host's monotonic time `host` (ns).
-    pub fn gain_at(&self, host: u64) -> i64 {
+    pub(crate) fn gain_at(&self, host: u64) -> i64 {
         let elapsed = i128::from(host) - i128::from(self.anchor_ns);
         let gain = i128::from(self.gain_ns) + elapsed * i128::from(self.drift_ppm) / 1_000_000;
         i64::try_from(gain).unwrap_or(if gain < 0 { i64::MIN } else { i64::MAX })

@@ -1,9 +1,12 @@
 //! BatchGetItem and BatchWriteItem: what they do, what they refuse, and what comes back unprocessed.
 
 use async_trait::async_trait;
-use growler_store::api::backend::{Got, Page, QueryRange, ScanRange, TableDescription, Written};
-use growler_store::api::{Ask, Backend, BackendError, Consistency, MemoryBackend};
-use growler_store::item::{KeyValue, PrimaryKey, TableSchema};
+use growler_store::api::MemoryBackend;
+use growler_store::api::backend::{
+    Ask, Backend, BackendError, Consistency, Got, Page, QueryRange, ScanRange, TableDescription, Written,
+};
+use growler_store::item::TableSchema;
+use growler_store::item::key::{KeyValue, PrimaryKey};
 use growler_store::mutation::Mutation;
 use http::StatusCode;
 use serde_json::{Value, json};

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use growler_store::expression::{Placeholders, parse_condition, parse_projection, parse_update};
 use growler_store::item::json::Wire;
-use growler_store::item::{KeyValue, SortCondition};
+use growler_store::item::key::{KeyValue, SortCondition};
 use proptest::prelude::*;
 
 use crate::api::samples::{parse_key_condition, placeholders, raw, schema, subject};

@@ -4,11 +4,13 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use async_trait::async_trait;
+use growler_store::api::MemoryBackend;
 use growler_store::api::backend::{
-    Extension, Got, Page, QueryRange, ScanRange, SiblingVersion, TableDescription, Timestamp, Written,
+    Ask, Backend, BackendError, Consistency, Extension, Got, Page, QueryRange, ScanRange, SiblingVersion,
+    TableDescription, Timestamp, Written,
 };
-use growler_store::api::{Ask, Backend, BackendError, Consistency, MemoryBackend};
-use growler_store::item::{AttributeValue, Item, PrimaryKey, TableSchema};
+use growler_store::item::key::PrimaryKey;
+use growler_store::item::{AttributeValue, Item, TableSchema};
 use growler_store::mutation::Mutation;
 use http::StatusCode;
 use parking_lot::Mutex;

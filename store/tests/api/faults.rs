@@ -1,9 +1,12 @@
 //! What becomes of a backend's failures, and how a server ends.
 
 use async_trait::async_trait;
-use growler_store::api::backend::{Got, Page, QueryRange, ScanRange, TableDescription, Written};
-use growler_store::api::{Ask, Backend, BackendError, Consistency, MemoryBackend};
-use growler_store::item::{PrimaryKey, TableSchema};
+use growler_store::api::MemoryBackend;
+use growler_store::api::backend::{
+    Ask, Backend, BackendError, Consistency, Got, Page, QueryRange, ScanRange, TableDescription, Written,
+};
+use growler_store::item::TableSchema;
+use growler_store::item::key::PrimaryKey;
 use growler_store::mutation::Mutation;
 use http::StatusCode;
 use hyper::client::conn::http1::handshake;

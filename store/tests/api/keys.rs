@@ -3,8 +3,7 @@
 use std::ops::RangeBounds;
 
 use bytes::Bytes;
-use growler_store::item::key::{is_void, resume, segment_range};
-use growler_store::item::{KeyValue, PrimaryKey, SortCondition};
+use growler_store::item::key::{KeyValue, PrimaryKey, SortCondition, is_void, resume, segment_range};
 use proptest::prelude::*;
 
 use crate::api::values::number;

@@ -2,7 +2,8 @@
 
 use growler_store::expression::{KeyCondition, KeyConditionError, Placeholders, parse_condition};
 use growler_store::item::json::{RawItem, check_item};
-use growler_store::item::{Billing, Extras, Item, KeyAttribute, KeyType, TableSchema};
+use growler_store::item::key::{KeyAttribute, KeyType};
+use growler_store::item::{Billing, Extras, Item, TableSchema};
 
 pub(crate) fn raw(json: &str) -> RawItem {
     serde_json::from_str(json).unwrap()

@@ -2,7 +2,8 @@
 
 use std::sync::Arc;
 
-use growler_store::api::{Backend, Bounds, MemoryBackend, Service, serve};
+use growler_store::api::backend::Backend;
+use growler_store::api::{Bounds, MemoryBackend, Service, serve};
 use growler_store::world::{HostClock, Net, TokioNet, TokioSpawn};
 use http::{HeaderMap, HeaderName, Request, StatusCode};
 use http_body_util::{BodyExt, Full};

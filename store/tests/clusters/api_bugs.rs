@@ -4,7 +4,8 @@
 
 use futures_util::future::join_all;
 use growler_store::bugs::{Bug, Bugs};
-use growler_store::item::{KeyAttribute, KeyType, TableSchema};
+use growler_store::item::TableSchema;
+use growler_store::item::key::{KeyAttribute, KeyType};
 use growler_store::leader::options::Options;
 use serde_json::{Value, json};
 

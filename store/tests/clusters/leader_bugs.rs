@@ -28,7 +28,7 @@ async fn survivors_of_a_power_loss(bugs: Bugs) -> usize {
         let read = async || match cluster.get_via("n1", &key).await {
             Ok(value) => Some(value),
             // With the data the table itself is gone.
-            Err(growler_store::api::BackendError::TableNotFound(_)) => Some(None),
+            Err(growler_store::api::backend::BackendError::TableNotFound(_)) => Some(None),
             Err(_) => None,
         };
         found += usize::from(cluster.eventually("a read", read).await == Some(n));

@@ -3,8 +3,8 @@
 use crate::clusters::cluster::leader::{LeaderCluster, defaults, delete, get, put};
 use futures_util::future::join_all;
 use growler_store::api::backend::{BackendError, Consistency};
-use growler_store::leader::group::Role;
 use growler_store::leader::options::Options;
+use growler_store::leader::protocol::group::Role;
 use std::time::Duration;
 
 #[tokio::test]

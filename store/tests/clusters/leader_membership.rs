@@ -8,9 +8,9 @@ use std::time::Duration;
 
 use growler_store::admin::{AdminRequest, ClusterView};
 use growler_store::bugs::{Bug, Bugs};
-use growler_store::leader::group::Role;
 use growler_store::leader::options::Options;
-use growler_store::leader::wire::partition_name;
+use growler_store::leader::protocol::group::Role;
+use growler_store::leader::protocol::wire::partition_name;
 use growler_store::member::Place;
 
 use self::load::Load;

@@ -8,8 +8,8 @@ use std::time::Duration;
 use crate::clusters::cluster::leader::{LeaderCluster, by_lease, defaults, get, put};
 use growler_store::api::backend::Consistency;
 use growler_store::bugs::{Bug, Bugs};
-use growler_store::leader::group::Role;
 use growler_store::leader::options::{Options, Timing};
+use growler_store::leader::protocol::group::Role;
 use growler_store::world::Clock;
 
 /// A cluster whose first partition's leader was cut off, and whose others have another leader and

@@ -9,11 +9,11 @@ use crate::clusters::cluster::{item, primary, value_of};
 use growler_store::api::backend::{BackendError, Consistency, Together, Transacted, Transaction};
 use growler_store::bugs::{Bug, Bugs};
 use growler_store::expression::{Condition, Path};
-use growler_store::leader::command::{Command, Reply};
-use growler_store::leader::group::Role;
 use growler_store::leader::options::{Options, Timing};
+use growler_store::leader::protocol::command::{Command, Reply};
+use growler_store::leader::protocol::group::Role;
 use growler_store::leader::protocol::operation::Outcome;
-use growler_store::leader::transaction::{Part, Prepared, Step};
+use growler_store::leader::protocol::transaction::{Part, Prepared, Step};
 use growler_store::mutation::{Action, Mutation, MutationRefused};
 
 /// Leaders that are heard rarely: much time passes here, and each beat costs some.

@@ -9,10 +9,8 @@ use std::time::Duration;
 use crate::clusters::cluster::quorum::{QuorumCluster, bare, delete, get, get_with, put, put_with, write};
 use crate::clusters::cluster::{item, primary, value_of};
 use growler_store::api::backend::{Ask, BackendError, Consistency, QueryRange, ScanRange};
-use growler_store::item::{
-    AttributeValue, Billing, Extras, Item, KeyAttribute, KeyType, KeyValue, PrimaryKey, SortCondition,
-    TableSchema,
-};
+use growler_store::item::key::{KeyAttribute, KeyType, KeyValue, PrimaryKey, SortCondition};
+use growler_store::item::{AttributeValue, Billing, Extras, Item, TableSchema};
 use growler_store::mutation::{Action, Mutation};
 use growler_store::quorum::options::{Options, Quorum, Resolve};
 use growler_store::quorum::version::Context;

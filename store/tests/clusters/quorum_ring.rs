@@ -7,10 +7,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use growler_store::admin::{AdminRequest, ClusterView};
-use growler_store::api::{Backend, BackendError};
+use growler_store::api::backend::{Backend, BackendError};
 use growler_store::bugs::{Bug, Bugs};
-use growler_store::member::Member;
-use growler_store::member::Place;
+use growler_store::member::{Member, Place};
 use growler_store::quorum::options::{Options, Quorum};
 use growler_store::quorum::ring::Ring;
 use growler_store::world::Clock;

@@ -10,7 +10,7 @@ use std::sync::Arc;
 
 use futures_util::{Stream, TryStreamExt};
 use growler_store::engine::{Engine, EngineError, EngineOptions, GroupWrite, WalOptions};
-use growler_store::leader::log_store::LogStore;
+use growler_store::leader::raft::log_store::LogStore;
 use growler_store::world::{SimDisk, Spawn, TokioSpawn};
 use openraft::alias::{EntryOf, LogIdOf, SnapshotMetaOf, SnapshotOf, StoredMembershipOf, VoteOf};
 use openraft::entry::{RaftEntry, RaftPayload};

@@ -6,8 +6,8 @@
 use std::collections::BTreeSet;
 use std::fmt::Debug;
 
-use growler_store::leader::command::Command;
-use growler_store::leader::types::{Entry, LogId, NodeId, SnapshotMeta, StoredMembership, Vote};
+use growler_store::leader::protocol::command::Command;
+use growler_store::leader::protocol::types::{Entry, LogId, NodeId, SnapshotMeta, StoredMembership, Vote};
 use openraft::impls::leader_id_adv::LeaderId;
 use openraft::{EmptyNode, EntryPayload, Membership};
 use serde::Serialize;

@@ -12,9 +12,10 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use growler_store::bugs::Bugs;
-use growler_store::item::{AttributeValue, Item, KeyValue, PrimaryKey};
-use growler_store::leader::cluster_message::Message;
-use growler_store::leader::command::Command;
+use growler_store::item::key::{KeyValue, PrimaryKey};
+use growler_store::item::{AttributeValue, Item};
+use growler_store::leader::protocol::cluster_message::Message;
+use growler_store::leader::protocol::command::Command;
 use growler_store::leader::protocol::operation::Operation;
 use growler_store::leader::protocol::wire::{RangeRead, Request as ToLeader};
 use growler_store::mutation::{Action, Mutation};
@@ -103,11 +104,6 @@ fn item() -> Item {
 }
 
 /// A request that ends in what may be changed.
-fn changed_in<T: Serialize>(request: &T, last: &impl Serialize) -> Good {
-    ending_in(postcard::to_stdvec(request).unwrap(), last)
-}
-
-/// The same for a request that is already encoded.
 fn ending_in(bytes: Vec<u8>, last: &impl Serialize) -> Good {
     let fixed = bytes.len() - postcard::to_stdvec(last).unwrap().len();
     (bytes, fixed)

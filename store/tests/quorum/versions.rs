@@ -7,7 +7,8 @@ use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use growler_store::bugs::Bugs;
 use growler_store::item::{AttributeValue, Item};
-use growler_store::quorum::version::{Actor, BadContext, Context, Resolve, Rules, State, Write};
+use growler_store::quorum::options::Resolve;
+use growler_store::quorum::version::{Actor, BadContext, Context, Rules, State, Write};
 use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
 

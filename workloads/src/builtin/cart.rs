@@ -15,8 +15,9 @@ use crate::descriptor::prelude::*;
 use crate::descriptor::promised::{CONVERGES, EVENTUAL_READS, NO_HINT, NO_REPAIR, Row, When};
 use crate::dynamodb::request::GetOutput;
 use crate::dynamodb::{Ask, Numbers};
-use crate::generator::{ElementsGenerator, REPLICA_READ, Share, Through};
+use crate::generator::{ElementsGenerator, Share, Through};
 use crate::operations::replicas;
+use growler_checker::history::REPLICA_READ;
 
 pub(crate) static CART: Descriptor = Descriptor {
     name: "cart",

@@ -21,14 +21,14 @@ use crate::dynamodb::Ask;
 use crate::dynamodb::request::{
     ALL_OLD, DeleteItem, Expressions, GetOutput, PutItem, UpdateItem, WriteOutput,
 };
-use crate::generator::{REPLICA_READ, Through};
+use crate::generator::Through;
 use crate::operations::old_images::WriteCall;
 use crate::operations::replicas::{self, Tokens};
 use crate::set_up::features::FeatureSupport;
 use crate::tables::Register;
 use crate::workload::Mode;
 use eventual::{EventualGenerator, Mix};
-use growler_checker::history::CONDITION_FAILED;
+use growler_checker::history::{CONDITION_FAILED, REPLICA_READ};
 use probes::{Old, OldImages};
 use register_generator::RegisterGenerator;
 

@@ -12,9 +12,10 @@ use crate::descriptor::prelude::*;
 use crate::descriptor::promised::{CONVERGES, EVENTUAL_READS, NO_HINT, NO_REPAIR, Row};
 use crate::dynamodb::Text;
 use crate::dynamodb::request::Query;
-use crate::generator::{ElementsGenerator, REPLICA_READ, Share, Through};
+use crate::generator::{ElementsGenerator, Share, Through};
 use crate::operations::replicas;
 use crate::pages;
+use growler_checker::history::REPLICA_READ;
 
 pub(crate) static SET: Descriptor = Descriptor {
     name: "set",

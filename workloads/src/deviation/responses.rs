@@ -12,7 +12,7 @@ pub fn error(name: &str, message: &str) -> Value {
 
 /// A server error, whose status is 500.
 #[must_use]
-pub fn internal_error(message: &str) -> Value {
+pub(crate) fn internal_error(message: &str) -> Value {
     error("InternalServerError", message)
 }
 

@@ -44,7 +44,7 @@ impl Shape {
 
     /// With `*` in place of the attributes of its items.
     #[must_use]
-    pub fn loosened(&self) -> Self {
+    pub(crate) fn loosened(&self) -> Self {
         Self::new(
             &self.operation,
             self.tables.iter().cloned().collect(),

@@ -2,7 +2,7 @@
 
 pub(crate) mod aws_cli;
 pub(crate) mod credential_cache;
-pub mod credentials;
+pub(crate) mod credentials;
 pub mod profile;
 pub(crate) mod settings;
 pub(crate) mod signer;

@@ -15,7 +15,7 @@ use tokio::sync::watch;
 use super::request::RequestKind;
 
 /// The prefix of the message of an injected error.
-pub const MADE: &str = "growler's fault: ";
+pub(crate) const MADE: &str = "growler's fault: ";
 
 /// What happens to a request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

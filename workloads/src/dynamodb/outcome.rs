@@ -6,8 +6,7 @@
 //!
 //! To follow a response, read this module (`ok`, `fail` or `info`), `run/load.rs`, `history/writer.rs`.
 
-pub use growler_checker::history::CONDITION_FAILED;
-use growler_checker::history::EventType;
+use growler_checker::history::{CONDITION_FAILED, EventType};
 use std::fmt;
 
 use growler_checker::dynamodb::error_class::is_cancelled_as_invalid;
@@ -161,7 +160,7 @@ pub const TABLE: &[Row] = &[
 impl Seen {
     /// What a status says by itself, or with the error name in its body.
     #[must_use]
-    pub fn from_status(status: u16, error: &str) -> Self {
+    pub(crate) fn from_status(status: u16, error: &str) -> Self {
         match status {
             500 => Self::InternalError,
             503 => Self::Unavailable,

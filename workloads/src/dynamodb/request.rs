@@ -51,7 +51,7 @@ macro_rules! request {
         request!($type $(< $($parameter),+ >)? as $type, $kind, $output);
     };
     ($type:ident $(< $($parameter:ident),+ >)? as $operation:ident, $kind:ident, $output:ty) => {
-        impl<$($($parameter: Serialize + Send + Sync),+)?> $crate::dynamodb::Request for $type<'_ $(, $($parameter),+)?> {
+        impl<$($($parameter: Serialize + Send + Sync),+)?> $crate::dynamodb::request::Request for $type<'_ $(, $($parameter),+)?> {
             type Output = $output;
             const OPERATION: &'static str = stringify!($operation);
             const KIND: $crate::dynamodb::request::RequestKind = $crate::dynamodb::request::RequestKind::$kind;
@@ -206,7 +206,7 @@ pub struct WriteOutput {
 }
 
 /// A request that is answered in pages.
-pub trait InPages: Request<Output = QueryOutput> {
+pub(crate) trait InPages: Request<Output = QueryOutput> {
     /// Asks for what comes after the item with this key.
     fn go_on_after(&mut self, last: Item);
 }
@@ -264,7 +264,7 @@ pub struct QueryOutput {
 /// Reads a whole table, a page at a time, and returns what passes the filter.
 #[derive(Debug, Clone, Default, Serialize)]
 #[serde(rename_all = "PascalCase")]
-pub struct Scan<'a, V> {
+pub(crate) struct Scan<'a, V> {
     /// The table.
     pub table_name: &'a str,
     /// The index, where one is asked.

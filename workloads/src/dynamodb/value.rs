@@ -44,7 +44,7 @@ impl Serialize for Number {
 
 /// A list of numbers to be sent: `{"L": [{"N": "…"}, …]}`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Numbers<'a>(pub &'a [i64]);
+pub(crate) struct Numbers<'a>(pub &'a [i64]);
 
 impl Serialize for Numbers<'_> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use growler_checker::history::{Event, Process};
 
-use crate::dynamodb::outcome::CAP_REACHED;
+use crate::dynamodb::CAP_REACHED;
 use crate::workload::Context;
 
 /// The least time between two polls: five a second, the usual limit for a shard.
@@ -20,7 +20,7 @@ const PAUSE_MAX: Duration = Duration::from_secs(5);
 
 /// What is to be done next.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Turn {
+pub(crate) enum Turn {
     /// A poll is open, or not due yet.
     Wait,
     /// Poll now.
@@ -34,7 +34,7 @@ pub enum Turn {
 
 /// The polls of a lagging view.
 #[derive(Debug, Clone)]
-pub struct CatchUp {
+pub(crate) struct CatchUp {
     allowed: Duration,
     /// Whether the view stays complete once it is.
     is_steady: bool,
@@ -49,19 +49,19 @@ pub struct CatchUp {
 impl CatchUp {
     /// Waits for at most `allowed`. `is_steady`: the view never loses what it has shown, and is always checked.
     #[must_use]
-    pub fn new(allowed: Duration, is_steady: bool) -> Self {
+    pub(crate) fn new(allowed: Duration, is_steady: bool) -> Self {
         let (began, asked, open) = (None, Duration::ZERO, BTreeSet::new());
         Self { allowed, is_steady, began, asked, open, has_all: false, was_last: false }
     }
 
     /// Whether the first poll has begun.
     #[must_use]
-    pub fn has_begun(&self) -> bool {
+    pub(crate) fn has_begun(&self) -> bool {
         self.began.is_some()
     }
 
     /// What is to be done next.
-    pub fn turn(&mut self, context: &Context) -> Turn {
+    pub(crate) fn turn(&mut self, context: &Context) -> Turn {
         let now = context.time;
         if !self.open.is_empty() || (!self.was_last && !self.has_all && self.is_pausing(now)) {
             return Turn::Wait;
@@ -89,12 +89,12 @@ impl CatchUp {
     }
 
     /// An operation of a poll begins.
-    pub fn begin(&mut self, process: Process) {
+    pub(crate) fn begin(&mut self, process: Process) {
         self.open.insert(process);
     }
 
     /// It has ended. `has_all`: its response was complete.
-    pub fn end(&mut self, process: Process, has_all: bool) {
+    pub(crate) fn end(&mut self, process: Process, has_all: bool) {
         // An operation from before the first poll does not count.
         if self.open.remove(&process) {
             self.has_all &= has_all;

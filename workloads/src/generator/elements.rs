@@ -18,7 +18,7 @@ use crate::workload::{Context, Generator, Invocation, Next, Shape, Witness};
 
 /// How often a workload does what, in percent; the rest are additions.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Share {
+pub(crate) struct Share {
     /// Operations that read a whole list.
     pub reads: u32,
     /// Operations that remove an element.
@@ -29,7 +29,7 @@ pub struct Share {
 const STAYS: (u32, u32) = (2, 12);
 
 /// The generator of lists of elements.
-pub struct ElementsGenerator {
+pub(crate) struct ElementsGenerator {
     share: Share,
     rng: ChaCha8Rng,
     keys: KeyPool,
@@ -52,7 +52,7 @@ impl ElementsGenerator {
     /// Lists that grow until they retire: after `life` operations at most. With `by_element` a replica read
     /// names, as its argument, the elements that it asks for.
     #[must_use]
-    pub fn new(shape: &Shape, share: Share, life: u64, by_element: bool, through: Through) -> Self {
+    pub(crate) fn new(shape: &Shape, share: Share, life: u64, by_element: bool, through: Through) -> Self {
         Self {
             share,
             rng: ChaCha8Rng::seed_from_u64(shape.seed),
@@ -163,9 +163,8 @@ impl Generator for ElementsGenerator {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::generator::REPLICA_READ;
     use crate::workload::{Mode, Popularity};
-    use growler_checker::history::{Consistency, Number, Process};
+    use growler_checker::history::{Consistency, Number, Process, REPLICA_READ};
     use std::collections::HashSet;
 
     const CART: Share = Share { reads: 40, removes: 15 };

@@ -6,8 +6,9 @@ use std::collections::BTreeSet;
 
 use growler_checker::history::{Event, EventType};
 
-use super::{FinalReads, REPLICA_READ, ReplicaReads};
+use super::{FinalReads, ReplicaReads};
 use crate::workload::{Context, Invocation, Mode, Next};
+use growler_checker::history::REPLICA_READ;
 
 /// How many reads of a key the end takes at least, with so many nodes.
 #[must_use]
@@ -20,7 +21,7 @@ pub fn final_reads(mode: Mode, nodes: u64) -> u64 {
 
 /// The reads of the end.
 #[derive(Debug, Clone)]
-pub struct Ending {
+pub(crate) struct Ending {
     replicas: Option<ReplicaReads>,
     reads: FinalReads,
 }
@@ -28,12 +29,12 @@ pub struct Ending {
 impl Ending {
     /// Replicas first, where they are asked at all.
     #[must_use]
-    pub fn new(replicas: Option<ReplicaReads>, reads: FinalReads) -> Self {
+    pub(crate) fn new(replicas: Option<ReplicaReads>, reads: FinalReads) -> Self {
         Self { replicas, reads }
     }
 
     /// The next read for this worker.
-    pub fn next(&mut self, context: &Context) -> Next {
+    pub(crate) fn next(&mut self, context: &Context) -> Next {
         if let Some(replicas) = &mut self.replicas {
             match replicas.next(context) {
                 Next::Done => self.replicas = None,
@@ -44,7 +45,7 @@ impl Ending {
     }
 
     /// Takes an event.
-    pub fn update(&mut self, event: &Event) {
+    pub(crate) fn update(&mut self, event: &Event) {
         match &mut self.replicas {
             Some(replicas) => replicas.update(event),
             None => self.reads.update(event),
@@ -76,11 +77,11 @@ impl FinalPhase {
 
 /// Which sessions have a write open.
 #[derive(Debug, Clone, Default)]
-pub struct OpenWrites(BTreeSet<u64>);
+pub(crate) struct OpenWrites(BTreeSet<u64>);
 
 impl OpenWrites {
     /// Takes an event.
-    pub fn update(&mut self, event: &Event) {
+    pub(crate) fn update(&mut self, event: &Event) {
         let Some(client) = event.session() else { return };
         if event.kind != EventType::Invoke {
             self.0.remove(&client);
@@ -90,7 +91,7 @@ impl OpenWrites {
     }
 
     /// The sessions.
-    pub fn sessions(&self) -> impl Iterator<Item = u64> {
+    pub(crate) fn sessions(&self) -> impl Iterator<Item = u64> {
         self.0.iter().copied()
     }
 }

@@ -10,7 +10,7 @@ use growler_checker::history::{Event, EventType};
 use serde_json::Value;
 
 use super::IDLE;
-use crate::dynamodb::outcome::CAP_REACHED;
+use crate::dynamodb::CAP_REACHED;
 use crate::workload::{Context, Invocation, Next};
 
 /// How many different nodes each read goes through, where there are as many.

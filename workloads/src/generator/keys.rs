@@ -15,7 +15,7 @@ use super::popularity::Sampler;
 use crate::workload::Shape;
 
 /// Writes of unknown outcome on one key before it retires.
-pub const MAX_INDETERMINATE: u32 = 8;
+pub(crate) const MAX_INDETERMINATE: u32 = 8;
 
 /// Of so many operations on a key, the first are hot (any number may overlap) and the last [`CALM`] are calm (one at a
 /// time). Hot stretches show races, and calm ones lost writes: amid writes, another order explains most wrong responses.
@@ -143,7 +143,7 @@ impl KeyPool {
 
     /// A key for a read, which counts against its life. A few draws prefer one without open writes, and then one without
     /// indeterminate writes: a read that overlaps a write may return either value, and so proves less.
-    pub fn pick_quiet(&mut self, rng: &mut impl Rng) -> &KeyState {
+    pub(crate) fn pick_quiet(&mut self, rng: &mut impl Rng) -> &KeyState {
         let mut slot = self.sampler.sample(rng);
         if !rng.random_ratio(1, OVERLAPPING) {
             let unrest = |slot: &usize| (self.slots[*slot].writing > 0, self.slots[*slot].indeterminate > 0);
@@ -155,7 +155,7 @@ impl KeyPool {
 
     /// As [`KeyPool::pick`], or [`KeyPool::pick_quiet`] for a read (`look`), but with hot and calm stretches. Also returns
     /// whether a hot stretch begins. None if every key drawn is calm and has an open operation.
-    pub fn pick_in_turn(&mut self, look: bool, rng: &mut impl Rng) -> Option<(&KeyState, bool)> {
+    pub(crate) fn pick_in_turn(&mut self, look: bool, rng: &mut impl Rng) -> Option<(&KeyState, bool)> {
         let overlaps = !look || rng.random_ratio(1, OVERLAPPING);
         let draws: [usize; DRAWS] = std::array::from_fn(|_| self.sampler.sample(rng));
         let admits = |slot: &&usize| !self.slots[**slot].is_calm() || self.slots[**slot].open == 0;
@@ -168,7 +168,7 @@ impl KeyPool {
     }
 
     /// This key for one more operation, which counts against its life. None: it has retired, or does now.
-    pub fn pick_again(&mut self, key: &Key) -> Option<&KeyState> {
+    pub(crate) fn pick_again(&mut self, key: &Key) -> Option<&KeyState> {
         let slot = *self.slot_of.get(key)?;
         if self.take(slot).key == *key { Some(&self.slots[slot]) } else { None }
     }

@@ -10,7 +10,7 @@ use crate::workload::Context;
 
 /// The current node of each client.
 #[derive(Debug, Clone)]
-pub struct Hops {
+pub(crate) struct Hops {
     least: u32,
     most: u32,
     clients: BTreeMap<u64, Visit>,
@@ -25,13 +25,13 @@ struct Visit {
 impl Hops {
     /// Clients that stay with a node for between `least` and `most` operations (1 at least).
     #[must_use]
-    pub fn new(least: u32, most: u32) -> Self {
+    pub(crate) fn new(least: u32, most: u32) -> Self {
         let least = least.max(1);
         Self { least, most: most.max(least), clients: BTreeMap::new() }
     }
 
     /// The index of the node that this client asks next. Its first is that of its number.
-    pub fn node(&mut self, context: &Context, rng: &mut impl Rng) -> usize {
+    pub(crate) fn node(&mut self, context: &Context, rng: &mut impl Rng) -> usize {
         let nodes = context.nodes.max(1);
         let stay = rng.random_range(self.least..=self.most);
         let visit = self.clients.entry(context.client).or_insert_with(|| {

@@ -7,12 +7,12 @@ use crate::workload::Popularity;
 
 /// Draws slots of a key pool.
 #[derive(Debug, Clone)]
-pub struct Sampler(WeightedIndex<f64>);
+pub(crate) struct Sampler(WeightedIndex<f64>);
 
 impl Sampler {
     /// A sampler over `slots` slots, at least one.
     #[must_use]
-    pub fn new(popularity: Popularity, slots: usize) -> Self {
+    pub(crate) fn new(popularity: Popularity, slots: usize) -> Self {
         let slots = slots.max(1);
         let weight = |slot: usize| match popularity {
             Popularity::Uniform => 1.0,
@@ -26,7 +26,7 @@ impl Sampler {
     }
 
     /// A slot.
-    pub fn sample(&self, rng: &mut impl Rng) -> usize {
+    pub(crate) fn sample(&self, rng: &mut impl Rng) -> usize {
         rng.sample(&self.0)
     }
 }

@@ -23,7 +23,7 @@ use crate::workload::{Context, Invocation, NOT_A_REPLICA, Next};
 
 /// How long after the last write an ordinary read may lag behind. The check of convergence takes reads for the
 /// end only after 5 s; a little more, so that no clock's rounding matters.
-pub const SETTLES_WITHIN: Duration = Duration::from_millis(5_100);
+pub(crate) const SETTLES_WITHIN: Duration = Duration::from_millis(5_100);
 
 /// Rounds that every key takes part in.
 const LEAST_ROUNDS: u32 = 2;
@@ -39,7 +39,7 @@ const LONGEST_WRITE: Duration = Duration::from_secs(10);
 
 /// How the replicas are read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Through {
+pub(crate) enum Through {
     /// Each by itself.
     Replicas,
     /// By ordinary reads, which any of them may answer.
@@ -48,7 +48,7 @@ pub enum Through {
 
 /// The state of the rounds.
 #[derive(Debug, Clone)]
-pub struct ReplicaReads {
+pub(crate) struct ReplicaReads {
     through: Through,
     /// How long the replicas may take to agree.
     patience: Duration,
@@ -127,7 +127,7 @@ impl ReplicaReads {
     /// Reads of these keys, each given as the ordinary eventual read of it, until all replicas agree, or for
     /// `patience` and the round that is under way then.
     #[must_use]
-    pub fn new(reads: Vec<Invocation>, through: Through, patience: Duration) -> Self {
+    pub(crate) fn new(reads: Vec<Invocation>, through: Through, patience: Duration) -> Self {
         let target = |read| Target { read, responses: Vec::new(), rounds: 0, settled: false };
         Self {
             through,
@@ -151,7 +151,7 @@ impl ReplicaReads {
     }
 
     /// The next read for this worker.
-    pub fn next(&mut self, context: &Context) -> Next {
+    pub(crate) fn next(&mut self, context: &Context) -> Next {
         self.nodes = context.nodes.max(1);
         self.now = self.now.max(context.time);
         if self.over {
@@ -191,7 +191,7 @@ impl ReplicaReads {
     }
 
     /// Takes an event.
-    pub fn update(&mut self, event: &Event) {
+    pub(crate) fn update(&mut self, event: &Event) {
         let Some(client) = event.session() else { return };
         if event.f != "read" && event.f != REPLICA_READ {
             if event.kind != EventType::Invoke {
@@ -219,7 +219,7 @@ impl ReplicaReads {
 
     /// Tells of writes that are open when the load ends, by the sessions that wait for them.
     #[must_use]
-    pub fn after(self, writing: impl IntoIterator<Item = u64>) -> Self {
+    pub(crate) fn after(self, writing: impl IntoIterator<Item = u64>) -> Self {
         Self { writing: writing.into_iter().map(|client| (client, Duration::ZERO)).collect_tree(), ..self }
     }
 

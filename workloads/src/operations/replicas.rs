@@ -12,11 +12,11 @@ use serde_json::{Value, json};
 
 use crate::dynamodb::request::GetOutput;
 use crate::dynamodb::{Answer, Ask, Client, Versioning};
-use crate::generator::{NOT_A_REPLICA, Through};
+use crate::generator::Through;
 use crate::set_up::error::SetUpError;
 use crate::set_up::retry::Retrier;
 use crate::tables::Table;
-use crate::workload::{Completion, Invocation};
+use crate::workload::{Completion, Invocation, NOT_A_REPLICA};
 
 /// Requests all versions from one node's own copy.
 pub(crate) const LOCAL: Ask<'static> = Ask { r: None, w: None, context: None, siblings: true, local: true };

@@ -9,7 +9,7 @@
 
 use serde::Serialize;
 
-use super::{System, When};
+use super::When;
 
 /// One of the four guarantees of a session (Terry et al. 1994), or what all of them and more amount to.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -43,7 +43,7 @@ impl Guarantee {
 
     /// How it is said that it does not hold.
     #[must_use]
-    pub fn name_of_absence(self) -> &'static str {
+    pub(crate) fn name_of_absence(self) -> &'static str {
         match self {
             Self::ReadYourWrites => "no read-your-writes",
             Self::MonotonicReads => "no monotonic-reads",
@@ -172,13 +172,3 @@ pub const GUARANTEES: &[GuaranteeRow] = &[
          context supersedes only the coordinator's versions",
     ),
 ];
-
-/// Which guarantees this system gives if it is of the quorum mode.
-#[must_use]
-pub fn guarantees(system: &System<'_>) -> [&'static GuaranteeRow; 4] {
-    const LAST: &GuaranteeRow = &GUARANTEES[GUARANTEES.len() - 1];
-    Guarantee::ALL.map(|guarantee| {
-        let applies = |row: &&GuaranteeRow| row.guarantee == guarantee && system.all(row.when);
-        GUARANTEES.iter().find(applies).unwrap_or(LAST)
-    })
-}

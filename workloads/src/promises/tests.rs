@@ -29,6 +29,15 @@ fn quorum(workload: &str, of: &[(&str, &str)], kinds: &[&str]) -> Option<&'stati
     System { store: Some("quorum"), settings: &settings, faults: &faults }.promise(workload).promise
 }
 
+/// Which guarantees this system gives if it is of the quorum mode.
+fn guarantees(system: &System<'_>) -> [&'static GuaranteeRow; 4] {
+    const LAST: &GuaranteeRow = &GUARANTEES[GUARANTEES.len() - 1];
+    Guarantee::ALL.map(|guarantee| {
+        let applies = |row: &&GuaranteeRow| row.guarantee == guarantee && system.all(row.when);
+        GUARANTEES.iter().find(applies).unwrap_or(LAST)
+    })
+}
+
 /// The guarantees of the quorum style that hold.
 fn held(of: &[(&str, &str)], kinds: &[&str]) -> Vec<&'static str> {
     let (settings, faults) = (settings(of), faults(kinds));

@@ -162,7 +162,7 @@ pub(crate) fn is_rejection(failure: &Failure) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::dynamodb::outcome::TABLE;
+    use crate::dynamodb::TABLE;
 
     #[test]
     fn an_error_that_may_pass_never_means_that_a_feature_is_missing() {

@@ -11,8 +11,8 @@ use growler_checker::verdict::features::TRIES;
 use growler_clock::Moment;
 use parking_lot::Mutex;
 
-use crate::dynamodb::outcome::Seen;
-use crate::dynamodb::{Client, Failure, Request};
+use crate::dynamodb::request::Request;
+use crate::dynamodb::{Client, Failure, Seen};
 use crate::set_up::error::{SetUpError, is_unsupported};
 
 /// How long a responsive server may take. A table that reports being busy gets longer.

@@ -9,9 +9,9 @@ use super::leftovers::{LISTER, PAGES_OF_NAMES, endless};
 use super::owned::{Existence, Own};
 use super::settling::settled;
 use super::tracker;
-use crate::dynamodb::request::DeleteTable;
+use crate::dynamodb::Client;
 use crate::dynamodb::request::backup::{DeleteBackup, ListBackups, UpdateContinuousBackups};
-use crate::dynamodb::{Client, Request};
+use crate::dynamodb::request::{DeleteTable, Request};
 use crate::set_up::error::{SetUpError, rejects_shape};
 use crate::set_up::retry::Retrier;
 

@@ -10,8 +10,8 @@ use parking_lot::Mutex;
 
 use super::leftovers::{Left, remove_items, within};
 use super::{ONLY, PK, SK, describe_new};
-use crate::dynamodb::request::{DescribeTable, TableDescription};
-use crate::dynamodb::{Client, Request};
+use crate::dynamodb::Client;
+use crate::dynamodb::request::{DescribeTable, Request, TableDescription};
 use crate::set_up::error::SetUpError;
 use crate::set_up::retry::Retrier;
 

@@ -7,8 +7,8 @@ use serde_json::Value;
 
 use super::owned::Own;
 use super::{ItemKey, describe};
-use crate::dynamodb::request::{DeleteItem, Expressions, ListTables, Query, Scan};
-use crate::dynamodb::{Client, Failure, Item, Pairs, Request, Text};
+use crate::dynamodb::request::{DeleteItem, Expressions, ListTables, Query, Request, Scan};
+use crate::dynamodb::{Client, Failure, Item, Pairs, Text};
 use crate::pages;
 use crate::set_up::error::SetUpError;
 use crate::set_up::retry::Retrier;

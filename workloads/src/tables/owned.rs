@@ -11,10 +11,10 @@ use serde_json::{Value, json};
 use super::replica_deletion::Rejections;
 use super::{IndexedBy, PK, SK, active, describe_new, describe_until, tracker};
 use crate::dynamodb::request::{
-    AttributeDefinition, CreateTable, DeleteTable, Index, IndexUpdate, KeySchema, Projection,
+    AttributeDefinition, CreateTable, DeleteTable, Index, IndexUpdate, KeySchema, Projection, Request,
     StreamSpecification, TableDescription, UpdateTable, request,
 };
-use crate::dynamodb::{Client, Failure, Outcome, Request};
+use crate::dynamodb::{Client, Failure, Outcome};
 use crate::set_up::error::SetUpError;
 use crate::set_up::retry::Retrier;
 

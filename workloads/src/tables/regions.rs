@@ -5,9 +5,9 @@ use std::time::Duration;
 use super::owned::{Existence, Own};
 use super::settling::{STALE_FOR, settled};
 use super::tracker;
-use crate::dynamodb::request::DescribeTable;
 use crate::dynamodb::request::replica::{ReplicaUpdate, Replication, STRONG, UpdateReplicas};
-use crate::dynamodb::{Client, Outcome, Request};
+use crate::dynamodb::request::{DescribeTable, Request};
+use crate::dynamodb::{Client, Outcome};
 use crate::set_up::error::{SetUpError, rejects_shape};
 use crate::set_up::retry::Retrier;
 

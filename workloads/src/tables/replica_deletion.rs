@@ -6,8 +6,8 @@ use super::settling::STALE_FOR;
 use crate::dynamodb::request::replica::{
     DescribeReplicas, ReplicaUpdate, Replication, STRONG, UpdateReplicas,
 };
-use crate::dynamodb::request::{DeleteTable, DescribeTable};
-use crate::dynamodb::{Client, Failure, Request};
+use crate::dynamodb::request::{DeleteTable, DescribeTable, Request};
+use crate::dynamodb::{Client, Failure};
 use crate::set_up::error::SetUpError;
 
 /// Part of the message that rejects the deletion of a table that seeded a replica.

@@ -6,12 +6,14 @@ use std::time::Duration;
 use crate::clients::support::fake::{Gaps, dynamodb};
 use crate::clients::support::versioned::versioned;
 use crate::clients::support::{Reply, Server};
-use growler_checker::history::{Consistency, Event, EventType, Name, Number, Process};
+use growler_checker::history::{Consistency, Event, EventType, Name, Number, Process, REPLICA_READ};
 use growler_workloads::dynamodb::request::{Expressions, PutItem};
 use growler_workloads::dynamodb::{Ask, Client};
-use growler_workloads::generator::{NOT_A_REPLICA, REPLICA_READ, invocation};
+use growler_workloads::generator::invocation;
 use growler_workloads::set_up::error::SetUpError;
-use growler_workloads::workload::{Completion, Context, Invocation, Mode, Next, Shape, Workload};
+use growler_workloads::workload::{
+    Completion, Context, Invocation, Mode, NOT_A_REPLICA, Next, Shape, Workload,
+};
 use growler_workloads::{create, workloads};
 use serde_json::{Value, json};
 

@@ -4,14 +4,13 @@ use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
 
 use growler_checker::history::EventType;
-use growler_workloads::audit::Limitation;
-use growler_workloads::dynamodb::request::RequestKind;
+use growler_workloads::dynamodb::request::{Request, RequestKind};
 use growler_workloads::dynamodb::{
     Caps, Client, ClientConfig, ClientFactory, ClientOptions, Credentials, Endpoint, Identity, Outcome,
-    Request,
 };
 use growler_workloads::generator::invocation;
 use growler_workloads::probe::Canary;
+use growler_workloads::set_up::error::Limitation;
 use growler_workloads::tables::{Tables, Tracker};
 use growler_workloads::workload::{Invocation, Mode, Shape, Workload};
 use serde_json::{Value, json};

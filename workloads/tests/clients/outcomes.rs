@@ -5,9 +5,8 @@ use std::time::Duration;
 
 use crate::clients::support::{DEADLINE, Reply, Server, client, endpoint, try_factory};
 use crate::ports::reserve_address;
-use growler_workloads::dynamodb::outcome::{Class, TABLE};
-use growler_workloads::dynamodb::request::{Expressions, GetItem, PutItem, RequestKind};
-use growler_workloads::dynamodb::{Ask, Caps, Client, Failure, Outcome, Pairs, Request, Text};
+use growler_workloads::dynamodb::request::{Expressions, GetItem, PutItem, Request, RequestKind};
+use growler_workloads::dynamodb::{Ask, Caps, Class, Client, Failure, Outcome, Pairs, TABLE, Text};
 use serde::{Serialize, Serializer};
 use serde_json::{Value, json};
 
@@ -57,7 +56,7 @@ fn service_error(name: &str) -> Reply {
 async fn every_service_error_of_the_table_is_sorted_by_its_row() {
     let mut tested = 0;
     for row in TABLE {
-        if let growler_workloads::dynamodb::outcome::Seen::Service(name) = row.seen {
+        if let growler_workloads::dynamodb::Seen::Service(name) = row.seen {
             let failure = expect_reply(service_error(name), row.class, row.error).await;
             assert_eq!(failure.message, "because");
             tested += 1;

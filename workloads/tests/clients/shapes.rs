@@ -5,9 +5,10 @@ use crate::clients::support::fake::{Gaps, dynamodb};
 use crate::clients::support::{DEADLINE, Probed, Reply, Seen, Server, client, endpoint, try_factory};
 use growler_checker::history::EventType;
 use growler_workloads::dynamodb::request::{
-    ALL_OLD, DescribeTable, Expressions, GetItem, PutItem, Query, TransactGetItems, TransactWriteItems,
+    ALL_OLD, DescribeTable, Expressions, GetItem, PutItem, Query, Request, TransactGetItems,
+    TransactWriteItems,
 };
-use growler_workloads::dynamodb::{Answer, Caps, Outcome, Pairs, Request, Text};
+use growler_workloads::dynamodb::{Answer, Caps, Outcome, Pairs, Text};
 use growler_workloads::generator::invocation;
 use growler_workloads::set_up::error::SetUpError;
 use growler_workloads::workload::{Invocation, Mode, Workload};

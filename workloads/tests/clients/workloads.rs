@@ -9,10 +9,10 @@ use crate::ports::reserve_address;
 use growler_checker::history::{Consistency, EventType, Name};
 use growler_workloads::dynamodb::Client;
 use growler_workloads::generator::invocation;
-use growler_workloads::probe::{Canary, Service};
+use growler_workloads::probe::Canary;
 use growler_workloads::set_up::error::SetUpError;
 use growler_workloads::tables::Tables;
-use growler_workloads::workload::{Completion, Context, Invocation, Mode, Next, Shape, Workload};
+use growler_workloads::workload::{Completion, Context, Invocation, Mode, Next, Service, Shape, Workload};
 use growler_workloads::{create, workloads};
 use serde_json::{Value, json};
 

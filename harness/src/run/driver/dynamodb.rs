@@ -20,9 +20,8 @@ use growler_nemesis::cluster::Cluster;
 use growler_results::verdict::Limitation;
 use growler_results::verdict::errors::RequestError;
 use growler_results::verdict::node_events::Round;
-use growler_workloads::dynamodb::outcome::is_refusal;
 use growler_workloads::dynamodb::{
-    CapReached, Caps, Client, ClientFactory, CredentialCache, Failure, exchange,
+    CapReached, Caps, Client, ClientFactory, CredentialCache, Failure, exchange, is_refusal,
 };
 use growler_workloads::generator::final_reads;
 use growler_workloads::generator::written_once::keys_written_once;
@@ -30,7 +29,7 @@ use growler_workloads::probe::Canary;
 use growler_workloads::set_up::error::SetUpError;
 use growler_workloads::tables::{Tables, Tracker};
 use growler_workloads::workload::{Executor, Generator, Mode, Sender, Service, Shape, Workload};
-use growler_workloads::{Observer, audit};
+use growler_workloads::{Observer, set_up};
 use tokio::sync::Mutex;
 use tokio::task::JoinSet;
 
@@ -184,7 +183,7 @@ fn direct_clients(system: &System, connector: &Connector, timeout: Duration) -> 
 /// Classifies an error of the set-up, which decides the run's exit code.
 fn failure(error: SetUpError) -> SetUpFailure {
     let failure: fn(String) -> SetUpFailure = match error {
-        SetUpError::Unsupported { limitation: Some(audit::Limitation::NotOffered), .. } => {
+        SetUpError::Unsupported { limitation: Some(set_up::error::Limitation::NotOffered), .. } => {
             |why| SetUpFailure::Limited(Limitation::NotOffered, why)
         }
         SetUpError::Unsupported { limitation: Some(_), .. } => {

@@ -11,7 +11,7 @@ use growler_results::files::phase_kind::PhaseKind;
 use growler_results::plan::PlanFile;
 use growler_results::verdict::load_coverage::LoadCoverage;
 use growler_results::verdict::{Coverage, Exposure, OPEN_MIN};
-use growler_workloads::dynamodb::outcome::is_refusal;
+use growler_workloads::dynamodb::is_refusal;
 
 use super::Ending;
 use super::guard::Gap;

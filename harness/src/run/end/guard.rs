@@ -4,7 +4,7 @@ use growler_results::files::recording::{Reading, Recording};
 use growler_results::history::limits::Limits;
 use growler_results::verdict::Verdict;
 use growler_results::{RecordedRun, RunFolder};
-use growler_workloads::dynamodb::outcome::is_refusal;
+use growler_workloads::dynamodb::is_refusal;
 
 use crate::interrupt::Interrupt;
 use crate::judge::{Loaded, reading_progress};

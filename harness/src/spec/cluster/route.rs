@@ -21,8 +21,7 @@ use std::net::SocketAddr;
 
 use anyhow::ensure;
 use growler_nemesis::network::switch::SwitchNetwork;
-use growler_workloads::descriptor::Descriptor;
-use growler_workloads::descriptor::TableKind;
+use growler_workloads::descriptor::{Descriptor, TableKind};
 use itertools::Itertools;
 use serde::Deserialize;
 

@@ -24,7 +24,8 @@ use crate::expression::{
     Condition, KeyCondition, Placeholders, Projection, parse_condition, parse_projection,
 };
 use crate::item::json::{RawItem, Wire};
-use crate::item::{Item, PrimaryKey, TableSchema};
+use crate::item::key::PrimaryKey;
+use crate::item::{Item, TableSchema};
 
 /// The most bytes of items in a page, before the filter.
 const MAX_PAGE: usize = 1024 * 1024;

@@ -21,7 +21,8 @@ use crate::api::response::consumed_capacity::{ConsumedCapacity, Usage, UsageByTa
 use crate::api::response::reply::{Reply, reply};
 use crate::expression::{Path, Projection};
 use crate::item::json::{RawValue, Wire};
-use crate::item::{Item, KeyAttribute, TableSchema};
+use crate::item::key::KeyAttribute;
+use crate::item::{Item, TableSchema};
 use crate::mutation::Action;
 use crate::partiql::{Change, Select, Statement, Write, parse_statement};
 

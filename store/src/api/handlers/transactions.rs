@@ -23,8 +23,9 @@ use crate::api::request::parameters::description;
 use crate::api::response::consumed_capacity::{ConsumedCapacity, Usage, UsageByTable, shown_of_transaction};
 use crate::api::response::reply::{Reply, reply};
 use crate::item::json::Wire;
+use crate::item::key::PrimaryKey;
 use crate::item::size::item_size;
-use crate::item::{Item, PrimaryKey, SchemaMismatch};
+use crate::item::{Item, SchemaMismatch};
 use crate::mutation::{Action, Mutation, MutationRefused};
 use crate::partiql::StatementError;
 

@@ -11,7 +11,8 @@ use super::constraint::Constraints;
 use super::on_demand::OnDemandThroughput;
 use crate::api::api_error::{ApiError, invalid};
 use crate::item::composite::MAX_PARTS;
-use crate::item::{Billing, Index, KeyAttribute, KeyType, Projected, Stream, View};
+use crate::item::key::{KeyAttribute, KeyType};
+use crate::item::{Billing, Index, Projected, Stream, View};
 
 /// The most capacity units that a table can be given.
 pub(crate) const MAX_CAPACITY: i64 = 1_000_000_000_000;

@@ -8,7 +8,8 @@ use std::ops::RangeBounds;
 use crate::api::api_error::ApiError;
 use crate::expression::error::shown;
 use crate::item::json::{RawItem, ValueError, check_item};
-use crate::item::{Item, KeyValue, PrimaryKey, SortCondition, TableSchema, key};
+use crate::item::key::{KeyValue, PrimaryKey, SortCondition};
+use crate::item::{Item, TableSchema, key};
 
 /// Validates the key's values.
 pub(crate) fn read(raw: RawItem) -> Result<Item, ApiError> {

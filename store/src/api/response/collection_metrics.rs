@@ -5,8 +5,9 @@
 use serde::Serialize;
 
 use crate::api::backend::TableDescription;
+use crate::item::Item;
 use crate::item::json::Wire;
-use crate::item::{Item, KeyValue};
+use crate::item::key::KeyValue;
 
 const GB: u64 = 1 << 30;
 

@@ -11,10 +11,11 @@ use std::time::Duration;
 
 use futures_util::future::{join3, try_join_all};
 
-use crate::api::BackendError;
+use crate::api::backend::BackendError;
 use crate::bugs::Bug;
 use crate::expression::{Condition, Operand, Path};
-use crate::item::{AttributeValue, Item, Number, PrimaryKey};
+use crate::item::key::PrimaryKey;
+use crate::item::{AttributeValue, Item, Number};
 use crate::leader::protocol::command::Command;
 use crate::leader::protocol::control::Control;
 use crate::leader::protocol::group::Role;

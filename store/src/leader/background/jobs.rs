@@ -7,7 +7,7 @@ use std::time::Duration;
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 
-use crate::api::BackendError;
+use crate::api::backend::BackendError;
 use crate::leader::protocol::wire::CATALOGUE;
 use crate::leader::route::Router;
 use crate::world::Seldom;

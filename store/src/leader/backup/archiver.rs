@@ -14,7 +14,7 @@ use rand::Rng as _;
 use rand::rngs::ChaCha8Rng;
 
 use super::consistent_cut::{Cutter, Gap, size_of};
-use crate::api::BackendError;
+use crate::api::backend::BackendError;
 use crate::item::archiving::{Archiving, Snapshot};
 use crate::item::definition::TableDefinition;
 use crate::item::size::item_size;

@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use futures_util::future::try_join_all;
 
-use crate::api::BackendError;
+use crate::api::backend::BackendError;
 use crate::compile_time::collect_tree::CollectTree;
 use crate::item::size::item_size;
 use crate::leader::backup::archive::manifest::{Change, Cut, Manifest, Mark};

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use super::archive::selection::{Point, select};
 use super::archiver::Archiver;
-use crate::api::BackendError;
+use crate::api::backend::BackendError;
 use crate::leader::background::jobs::{POLL, supervise};
 use crate::leader::protocol::command::TableState;
 use crate::leader::protocol::table::Table;

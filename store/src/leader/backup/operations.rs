@@ -7,7 +7,7 @@ use async_trait::async_trait;
 
 use super::archiver::{Archiver, HEARTBEAT};
 use super::recovery::{in_gap, not_enabled, not_found};
-use crate::api::BackendError;
+use crate::api::backend::BackendError;
 use crate::api::exception::Exception;
 use crate::api::features::{Backup, BackupType, Backups, Recovery, Source, Target};
 use crate::item::archiving::{Archiving, Restored, Restoring, Selection};

@@ -6,7 +6,7 @@
 use super::archive::ArchiveError;
 use super::archive::manifest::Manifest;
 use super::archiver::Archiver;
-use crate::api::BackendError;
+use crate::api::backend::BackendError;
 use crate::api::exception::Exception;
 use crate::api::features::Recovery;
 use crate::leader::protocol::command::TableState;

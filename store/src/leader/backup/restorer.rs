@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use futures_util::{StreamExt, TryStreamExt, stream};
 
-use crate::api::BackendError;
+use crate::api::backend::BackendError;
 use crate::compile_time::collect_tree::CollectTree;
 use crate::item::Item;
 use crate::item::archiving::{Restoring, Selection};

@@ -3,7 +3,7 @@
 use super::archive::RestoreLock;
 use super::archive::manifest::{DAY_MS, Kind, Manifest};
 use super::archiver::Archiver;
-use crate::api::BackendError;
+use crate::api::backend::BackendError;
 use crate::leader::protocol::table::Table;
 
 impl Archiver {

@@ -23,7 +23,7 @@ use serde::Serialize;
 
 use super::regions::{Announcement, RegionRequest, Regions};
 use super::replica_service::ReplicaService;
-use crate::api::BackendError;
+use crate::api::backend::BackendError;
 use crate::api::exception::Exception;
 use crate::api::features::{self, Conflict};
 use crate::item::cursor;

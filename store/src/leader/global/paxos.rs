@@ -13,7 +13,7 @@ use rand::rngs::ChaCha8Rng;
 
 use super::regions::{RegionRequest, Regions, Target};
 use super::replica_service::ReplicaService;
-use crate::api::BackendError;
+use crate::api::backend::BackendError;
 use crate::api::exception::Exception;
 use crate::item::Item;
 use crate::item::global::GlobalTable;

@@ -8,7 +8,7 @@ use bytes::Bytes;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-use crate::api::BackendError;
+use crate::api::backend::BackendError;
 use crate::item::definition::TableDefinition;
 use crate::item::global::{GlobalTable, ReplicaId};
 use crate::item::key::KeyRange;

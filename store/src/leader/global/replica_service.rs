@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::regions::{Heads, Target};
-use crate::api::BackendError;
+use crate::api::backend::BackendError;
 use crate::item::key::KeyRange;
 use crate::leader::protocol::command::TableId;
 use crate::leader::protocol::control::Import;

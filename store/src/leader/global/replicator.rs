@@ -14,7 +14,7 @@ use std::time::Duration;
 use futures_util::future::join_all;
 
 use super::regions::{RegionRequest, Regions, Target};
-use crate::api::BackendError;
+use crate::api::backend::BackendError;
 use crate::bugs::Bug;
 use crate::engine::GroupRows;
 use crate::item::cursor;

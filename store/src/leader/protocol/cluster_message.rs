@@ -18,6 +18,7 @@ const MARKER: u8 = 0xfe;
 
 /// A request. Its response is a `Result<T, String>`, with the `T` that the variant names.
 #[derive(Clone, Debug, Serialize, Deserialize)]
+#[expect(private_interfaces, reason = "tests outside the crate send only the forwarded reads and writes")]
 pub enum Message {
     /// The peer's map, if it is newer: `Option<PartitionMap>`.
     Map { newer_than: u64 },

@@ -5,7 +5,7 @@ use std::io;
 use super::command::{Command, TableId};
 use super::control::{Control, Logged};
 use super::row_format::{decode, encode};
-use crate::item::{KeyValue, PrimaryKey};
+use crate::item::key::{KeyValue, PrimaryKey};
 use crate::mutation::{Action, Mutation, Semantics};
 
 /// A [`Control`] is logged as a write to this table, with its bytes as the key.

@@ -12,14 +12,15 @@ use super::table::Entries;
 use super::transaction::AttemptId;
 use super::wire::{Look, RangeRead, Seen};
 use crate::engine::TableId as EngineTable;
+use crate::item::Item;
 use crate::item::global::ReplicaId;
-use crate::item::key::KeyRange;
-use crate::item::{Item, PrimaryKey};
+use crate::item::key::{KeyRange, PrimaryKey};
 use crate::mutation::Throttled;
 use crate::record::{Record, ShardPart, ShardRead};
 
 /// A request to one replica group.
 #[derive(Clone, Debug, Serialize, Deserialize)]
+#[expect(private_interfaces, reason = "tests outside the crate send only the forwarded reads and writes")]
 pub enum Operation {
     Propose(Command),
     Control(Box<Control>),

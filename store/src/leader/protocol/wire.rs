@@ -15,14 +15,15 @@ use serde::{Deserialize, Serialize};
 use super::command::TableId;
 use super::encoding::encode_after;
 use super::types::{NodeId, SnapshotMeta, TypeConfig, Vote};
+use crate::item::Item;
 use crate::item::index::IndexId;
-use crate::item::{Item, PrimaryKey};
+use crate::item::key::PrimaryKey;
 
 /// A replica group's number: 0 is the catalogue, partition `p` is group `p + 1`.
 pub type GroupId = u32;
 
 /// The catalogue's group.
-pub const CATALOGUE: GroupId = 0;
+pub(crate) const CATALOGUE: GroupId = 0;
 
 /// A partition's name, as clients see it.
 #[must_use]
@@ -107,7 +108,7 @@ pub struct RangeRead {
 
 /// Why an operation failed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Refusal {
+pub(crate) enum Refusal {
     /// This node does not lead the group, or cannot prove it. Nothing was appended. `hint` may be the leader.
     NotLeader { hint: Option<NodeId> },
     /// Nothing was appended, and asking elsewhere would not help.
@@ -117,6 +118,6 @@ pub enum Refusal {
 }
 
 /// Encodes a request or a response. It never fails for the types of this module.
-pub fn encode<T: Serialize>(value: &T) -> Result<Bytes, postcard::Error> {
+pub(crate) fn encode<T: Serialize>(value: &T) -> Result<Bytes, postcard::Error> {
     encode_after(&[], value).map(Bytes::from)
 }

@@ -41,8 +41,9 @@ use super::propose::{RaftHandle, not_leader, propose};
 use crate::bugs::Bug;
 use crate::compile_time::collect_tree::CollectTree;
 use crate::engine::GroupWal;
-use crate::item::{Item, PrimaryKey};
-pub use crate::leader::options::{GroupOptions, Reads, Timing};
+use crate::item::Item;
+use crate::item::key::PrimaryKey;
+use crate::leader::options::{GroupOptions, Reads};
 use crate::leader::protocol::command::{Command, Reply, TableId};
 use crate::leader::protocol::control::Control;
 use crate::leader::protocol::group::{GroupStatus, NotLeader, ProposeError, Role};
@@ -268,7 +269,7 @@ impl RaftGroup {
     }
 
     /// Serves a pre-vote.
-    pub async fn pre_vote(
+    pub(crate) async fn pre_vote(
         &self,
         rpc: VoteRequest<TypeConfig>,
     ) -> Result<VoteResponse<TypeConfig>, NotServed> {
@@ -277,7 +278,7 @@ impl RaftGroup {
     }
 
     /// Serves a leadership transfer.
-    pub async fn transferred(
+    pub(crate) async fn transferred(
         &self,
         rpc: TransferLeaderRequest<TypeConfig>,
     ) -> Result<TransferLeaderResponse<TypeConfig>, NotServed> {

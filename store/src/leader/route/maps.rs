@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::{LOOKUP, PATIENCE, PAUSE, Router, odd, unavailable};
-use crate::api::BackendError;
+use crate::api::backend::BackendError;
 use crate::leader::protocol::cluster_message::Message;
 use crate::leader::protocol::control::Control;
 use crate::leader::protocol::map::PartitionMap;

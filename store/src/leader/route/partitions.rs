@@ -5,7 +5,7 @@ use std::ops::Bound;
 use futures_util::future::try_join_all;
 
 use super::{Router, odd, unavailable};
-use crate::api::BackendError;
+use crate::api::backend::BackendError;
 use crate::engine::TableId as EngineTable;
 use crate::item::Item;
 use crate::item::key::{KeyRange, hashes};

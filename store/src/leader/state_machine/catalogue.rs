@@ -128,7 +128,8 @@ fn change(tables: &mut Entries, table: TableId, state: TableState) -> Reply {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::item::{Billing, Extras, KeyAttribute, KeyType};
+    use crate::item::key::{KeyAttribute, KeyType};
+    use crate::item::{Billing, Extras};
 
     fn apply(tables: &mut Entries, index: u64, command: Command) -> Reply {
         super::apply(tables, index, command, Semantics::Current).unwrap()

@@ -6,11 +6,10 @@
 use std::collections::btree_map::Entry;
 use std::io;
 
-use super::changelog;
-use super::index_entries;
+use super::{changelog, index_entries};
 use crate::engine::GroupWrite;
-use crate::item::TableSchema;
-use crate::item::index::{Index, IndexId};
+use crate::item::index::IndexId;
+use crate::item::{Index, TableSchema};
 use crate::leader::protocol::command::{TableEntry, TableId, TableState};
 use crate::leader::protocol::derived::{Feed, Shard};
 use crate::leader::protocol::row_format::{holds_of, records_of, sequence_number, side_tables};

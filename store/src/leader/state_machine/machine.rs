@@ -17,15 +17,11 @@ use openraft::entry::RaftEntry;
 use openraft::storage::{ApplyResponder, EntryResponder, RaftStateMachine};
 use openraft::{EntryPayload, RaftSnapshotBuilder};
 
-use super::catalogue;
-use super::changelog;
-use super::definition;
 use super::imports::Importer;
-use super::index_entries;
 use super::items::{Cause, Items};
 use super::participant::{self, Participant};
-use super::seal;
 use super::state::{GroupState, Position};
+use super::{catalogue, changelog, definition, index_entries, seal};
 use crate::bugs::{Bug, Bugs};
 use crate::engine::{Chunks, GroupSnapshot, GroupWrite};
 use crate::leader::protocol::command::{Command, Reply};
@@ -48,7 +44,7 @@ pub enum SnapshotContent {
 }
 
 /// Applies one group's log.
-pub struct Machine {
+pub(crate) struct Machine {
     state: Arc<GroupState>,
     position: Position,
     items: Items,
@@ -58,7 +54,7 @@ impl Machine {
     /// Resumes from the state's position. `replay` is the last entry that was applied before the restart, as far as the log
     /// knows.
     #[must_use]
-    pub fn new(state: Arc<GroupState>, bugs: Bugs, replay: Option<LogId>) -> Self {
+    pub(crate) fn new(state: Arc<GroupState>, bugs: Bugs, replay: Option<LogId>) -> Self {
         let position = state.position();
         let items = Items::new(bugs, replay.map_or(0, |last| last.index + 1), state.heat().clone());
         Self { state, position, items }
@@ -289,7 +285,7 @@ impl RaftStateMachine<TypeConfig> for Machine {
 }
 
 /// Builds a snapshot: makes the tables durable, so that the log may be purged up to it.
-pub struct Checkpoint {
+pub(crate) struct Checkpoint {
     state: Arc<GroupState>,
 }
 

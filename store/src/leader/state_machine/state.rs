@@ -19,8 +19,9 @@ use super::participant::{self, Unfinished};
 use crate::engine::{
     Chunks, Direction, Engine, GroupId, GroupRead, GroupRows, GroupSnapshot, GroupWal, GroupWrite, KeyRange,
 };
+use crate::item::key::PrimaryKey;
 use crate::item::size::item_size;
-use crate::item::{Item, PrimaryKey, TableSchema};
+use crate::item::{Item, TableSchema};
 use crate::leader::protocol::command::TableId;
 use crate::leader::protocol::control::{MAP, Phase};
 use crate::leader::protocol::map::PartitionMap;
@@ -235,7 +236,7 @@ impl GroupState {
     }
 
     /// Reads the page of a table after a key, for a background scan, and returns whether there may be more.
-    pub fn items_behind(&self, table: TableId, key: Option<Vec<u8>>) -> io::Result<(Vec<Item>, bool)> {
+    pub(crate) fn items_behind(&self, table: TableId, key: Option<Vec<u8>>) -> io::Result<(Vec<Item>, bool)> {
         let read = RangeRead {
             table,
             index: None,

@@ -5,15 +5,14 @@ use std::time::Duration;
 
 use super::founding::mark_unconfirmed;
 use super::hosting::HostRecord;
-use crate::api::BackendError;
+use crate::api::backend::BackendError;
 use crate::leader::options::Options;
 use crate::leader::protocol::cluster_message::Message;
 use crate::leader::protocol::map::{NodeRecord, NodeState, PartitionMap};
 use crate::leader::protocol::types::NodeId;
 use crate::leader::raft::peers::send;
 use crate::leader::route::{Router, unavailable};
-use crate::member::Plan;
-use crate::member::{Foundation, JOIN_WITHIN, MemberError, NotAdmitted};
+use crate::member::{Foundation, JOIN_WITHIN, MemberError, NotAdmitted, Plan};
 use crate::world::World;
 
 /// How long one attempt to join may take.

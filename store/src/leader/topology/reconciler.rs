@@ -25,7 +25,7 @@ use super::moves::{self, NodeReport, STEP_WITHIN};
 use super::placement::{self, Move, Reason};
 use super::splitter::Splitter;
 use crate::admin::{AdminRequest, Administration, ClusterView};
-use crate::api::BackendError;
+use crate::api::backend::BackendError;
 use crate::leader::protocol::cluster_message::Message;
 use crate::leader::protocol::control::Control;
 use crate::leader::protocol::map::{NodeState, PartitionMap};

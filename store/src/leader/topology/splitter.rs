@@ -26,7 +26,7 @@ use std::time::Duration;
 use futures_util::future::{join_all, try_join_all};
 use parking_lot::Mutex;
 
-use crate::api::BackendError;
+use crate::api::backend::BackendError;
 use crate::leader::admission::share;
 use crate::leader::options::SplitOptions;
 use crate::leader::protocol::command::Command;

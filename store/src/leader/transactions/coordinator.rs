@@ -32,11 +32,10 @@ use rand::rngs::ChaCha8Rng;
 use tokio::sync::oneshot;
 
 use super::resolution::{decide, end, settle};
-use crate::api::BackendError;
-use crate::api::backend::{Transacted, Transaction};
+use crate::api::backend::{BackendError, Transacted, Transaction};
 use crate::bugs::Bug;
 use crate::compile_time::collect_tree::CollectTree;
-use crate::item::KeyValue;
+use crate::item::key::KeyValue;
 use crate::leader::options::Options;
 use crate::leader::protocol::command::{Command, Reply};
 use crate::leader::protocol::group::Role;

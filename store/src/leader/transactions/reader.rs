@@ -7,11 +7,10 @@ use std::collections::BTreeMap;
 
 use futures_util::future::try_join_all;
 
-use crate::api::BackendError;
-use crate::api::backend::Together;
+use crate::api::backend::{BackendError, Together};
 use crate::bugs::Bug;
 use crate::compile_time::collect_tree::CollectTree;
-use crate::item::PrimaryKey;
+use crate::item::key::PrimaryKey;
 use crate::leader::protocol::command::TableId;
 use crate::leader::protocol::operation::{Operation, Outcome};
 use crate::leader::protocol::wire::{Look, Seen};

@@ -18,8 +18,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::admin::{AdminRequest, Administration, ClusterView, NodeView, PartitionView};
 use crate::engine::{Engine, GroupRows};
-use crate::member::Place;
-use crate::member::{Foundation, JOIN_WITHIN, NotAdmitted, OWN_GROUP};
+use crate::member::{Foundation, JOIN_WITHIN, NotAdmitted, OWN_GROUP, Place};
 use crate::peer::Link;
 use crate::quorum::node::QuorumNode;
 use crate::quorum::paxos::Step;

@@ -10,8 +10,9 @@ use super::Row;
 use crate::quorum::catalogue::TableId;
 use crate::quorum::hints::{HINTS, HintKey, HintList, Key};
 use crate::quorum::merkle::Tree;
+use crate::quorum::options::Resolve;
 use crate::quorum::ring::{PartitionId, Ring, hash_of};
-use crate::quorum::version::{Resolve, Rules, State};
+use crate::quorum::version::{Rules, State};
 use crate::world::Mono;
 
 #[derive(Debug, Default)]

@@ -322,7 +322,7 @@ impl Replica {
     }
 
     /// Puts what is durable into the tables, for as long as it is polled.
-    pub async fn keep_tables(&self) {
+    pub(crate) async fn keep_tables(&self) {
         loop {
             match self.apply_ready().await {
                 Ok(()) => self.inner.ready.notified().await,

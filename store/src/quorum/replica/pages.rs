@@ -135,7 +135,7 @@ impl Replica {
 
     /// The storage keys of a ring partition.
     #[must_use]
-    pub fn range_of(&self, partition: PartitionId) -> KeyRange {
+    pub(crate) fn range_of(&self, partition: PartitionId) -> KeyRange {
         let (first, end) = self.inner.ring.hashes(partition);
         let end = end.map_or(Bound::Unbounded, |end| Bound::Excluded(end.to_be_bytes().to_vec()));
         (Bound::Included(first.to_be_bytes().to_vec()), end)
@@ -208,7 +208,7 @@ impl Replica {
     }
 
     /// Forgets the keys that were buried longer ago than `age`.
-    pub fn forget_buried(&self, age: Duration) {
+    pub(crate) fn forget_buried(&self, age: Duration) {
         self.inner.live.lock().index.forget_buried(age, self.inner.world.clock.now());
     }
 

@@ -21,7 +21,7 @@ use futures_util::stream::FuturesUnordered;
 use rand::RngExt;
 use rand::rngs::ChaCha8Rng;
 
-use crate::api::BackendError;
+use crate::api::backend::BackendError;
 use crate::compile_time::collect_tree::CollectTree;
 use crate::item::TableSchema;
 use crate::quorum::catalogue::{TableEntry, TableId};

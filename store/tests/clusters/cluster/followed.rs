@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 
 use growler_store::api::backend::{BackendError, Consistency, IndexRange, ScanRange};
-use growler_store::item::key::segment_range;
+use growler_store::item::key::{KeyAttribute, KeyType, segment_range};
 use growler_store::item::{
-    AttributeValue, Billing, Extras, Index, Item, KeyAttribute, KeyType, Projected, Stream, TableSchema, View,
+    AttributeValue, Billing, Extras, Index, Item, Projected, Stream, TableSchema, View,
 };
 use growler_store::record::ShardRead;
 

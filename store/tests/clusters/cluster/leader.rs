@@ -1,12 +1,11 @@
 //! What tests of the leader style ask of a cluster.
 
-use growler_store::api::Backend;
-use growler_store::api::backend::{Ask, BackendError, Consistency};
+use growler_store::api::backend::{Ask, Backend, BackendError, Consistency};
 use growler_store::bugs::Bugs;
-use growler_store::leader::group::{GroupStatus, Role};
 use growler_store::leader::member::LeaderMember;
 use growler_store::leader::options::{Options, Reads};
-use growler_store::leader::wire::partition_name;
+use growler_store::leader::protocol::group::{GroupStatus, Role};
+use growler_store::leader::protocol::wire::partition_name;
 use growler_store::mutation::Action;
 use growler_store::node::{SettingError, parse_leader};
 

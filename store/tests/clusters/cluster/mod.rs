@@ -20,14 +20,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use growler_store::admin::{self, AdminRequest, ClusterView};
-use growler_store::api::backend::{Ask, BackendError, Written};
-use growler_store::api::{Backend, Bounds};
+use growler_store::api::Bounds;
+use growler_store::api::backend::{Ask, Backend, BackendError, Written};
 use growler_store::bugs::Bugs;
-use growler_store::item::{
-    AttributeValue, Billing, Extras, Item, KeyAttribute, KeyType, KeyValue, PrimaryKey, TableSchema,
-};
-use growler_store::member::Place;
-use growler_store::member::{Member, MemberError, Plan};
+use growler_store::item::key::{KeyAttribute, KeyType, KeyValue, PrimaryKey};
+use growler_store::item::{AttributeValue, Billing, Extras, Item, TableSchema};
+use growler_store::member::{Member, MemberError, Place, Plan};
 use growler_store::mutation::{Action, Mutation};
 use growler_store::node::{Clients, Node};
 use growler_store::peer::Secret;

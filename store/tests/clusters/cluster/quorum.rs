@@ -5,8 +5,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use growler_store::api::backend::{Ask, BackendError, Consistency, Extension};
-use growler_store::api::{Backend, Service};
+use growler_store::api::Service;
+use growler_store::api::backend::{Ask, Backend, BackendError, Consistency, Extension};
 use growler_store::bugs::Bugs;
 use growler_store::mutation::Action;
 use growler_store::quorum::member::QuorumMember;

@@ -4,8 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use growler_store::api::Backend;
-use growler_store::api::backend::{BackendError, Consistency};
+use growler_store::api::backend::{Backend, BackendError, Consistency};
 use growler_store::member::Member;
 use growler_store::world::{Clock, ManualClock};
 use parking_lot::Mutex;

@@ -7,15 +7,15 @@ use std::collections::BTreeMap;
 
 use growler_checker::api::{Call, Poll, Request, Search, Syntax, Text};
 use growler_checker::dynamodb::error_class::concerns_access;
+use growler_checker::history::CONDITION_FAILED;
 use serde::de::IgnoredAny;
 use serde::{Serialize, Serializer};
 use serde_json::{Map, Value, json};
 use tokio::sync::Mutex;
 
 use crate::builtin::stream::consumer::{Consumer, Delivery};
-use crate::dynamodb::outcome::Seen;
 use crate::dynamodb::request::RequestKind;
-use crate::dynamodb::{self, Answer, Client, Failure, Outcome};
+use crate::dynamodb::{self, Answer, Client, Failure, Outcome, Seen};
 
 /// Pages of one read. A table has a few items, and a server may end a page after each partition.
 const PAGES_MAX: usize = 256;
@@ -47,7 +47,7 @@ macro_rules! operations {
             }
         }
 
-        impl dynamodb::Request for $type<'_> {
+        impl dynamodb::request::Request for $type<'_> {
             type Output = IgnoredAny;
             const OPERATION: &'static str = $operation;
             const KIND: RequestKind = RequestKind::$kind;
@@ -89,7 +89,7 @@ operations! {
 pub(super) fn rejection(failure: &Failure) -> Option<&str> {
     let is_known = |name| matches!(Seen::from_status(400, name), Seen::Service(_));
     match failure.error.as_str() {
-        dynamodb::outcome::CONDITION_FAILED => Some("ConditionalCheckFailedException"),
+        CONDITION_FAILED => Some("ConditionalCheckFailedException"),
         name @ ("TransactionCanceledException"
         | "ResourceNotFoundException"
         | "IdempotentParameterMismatchException") => Some(name),

@@ -23,7 +23,7 @@ type SharedConsumer = Arc<tokio::sync::Mutex<Consumer>>;
 #[derive(Serialize)]
 struct DescribeInFull<'a>(DescribeTable<'a>);
 
-impl crate::dynamodb::Request for DescribeInFull<'_> {
+impl crate::dynamodb::request::Request for DescribeInFull<'_> {
     type Output = Value;
     const OPERATION: &'static str = DescribeTable::OPERATION;
     const KIND: RequestKind = DescribeTable::KIND;

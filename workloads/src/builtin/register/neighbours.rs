@@ -59,7 +59,7 @@ pub(crate) static NOISY_NEIGHBOUR: Descriptor = Descriptor {
 
 /// Whether this key is one of the noisy table.
 #[must_use]
-pub fn is_noisy(key: Option<&Key>) -> bool {
+pub(crate) fn is_noisy(key: Option<&Key>) -> bool {
     matches!(key, Some(Key::Text(name)) if name.starts_with(NOISY))
 }
 

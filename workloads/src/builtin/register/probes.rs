@@ -23,12 +23,10 @@ use super::{Pattern, Registers, recorded};
 use crate::dynamodb::{Client, Failure, Item};
 use crate::generator::invocation;
 use crate::operations::old_images::WriteCall;
-use crate::set_up::error::SetUpError;
-use crate::set_up::error::rejects_shape;
+use crate::set_up::error::{SetUpError, rejects_shape};
 use crate::set_up::features::{Feature, FeatureSupport};
 use crate::set_up::retry::{RejectionCount, Retrier};
-use crate::workload::Workload;
-use crate::workload::{Invocation, Journal};
+use crate::workload::{Invocation, Journal, Workload};
 
 impl WriteCall {
     const ALL: [Self; 3] = [Self::Put, Self::Update, Self::Delete];

@@ -10,12 +10,11 @@ use growler_clock::Moment;
 use serde_json::{Value, json};
 
 use super::{INDEX, Restores};
-use crate::dynamodb::outcome::CAP_REACHED;
-use crate::dynamodb::request::Scan;
 use crate::dynamodb::request::backup::{
     DescribeBackup, DescribeContinuousBackups, RestoreTableFromBackup, RestoreTableToPointInTime,
 };
-use crate::dynamodb::{Answer, Client, Failure, Item, Outcome, Request};
+use crate::dynamodb::request::{Request, Scan};
+use crate::dynamodb::{Answer, CAP_REACHED, Client, Failure, Item, Outcome};
 use crate::pages::{self, Options};
 use crate::set_up::features::Feature;
 use crate::tables::describe;

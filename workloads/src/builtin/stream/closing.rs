@@ -10,7 +10,7 @@ use growler_checker::dynamodb::stream::{CLOSING_AGAIN, Change, StreamRecord};
 use growler_checker::history::{Event, EventType, Key};
 use serde::Deserialize;
 
-use crate::dynamodb::outcome::CAP_REACHED;
+use crate::dynamodb::CAP_REACHED;
 use crate::generator::invocation;
 use crate::workload::Invocation;
 

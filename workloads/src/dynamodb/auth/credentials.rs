@@ -13,7 +13,7 @@ use crate::dynamodb::transport::aws_host::AwsHost;
 use crate::dynamodb::transport::endpoint::Endpoint;
 
 /// The region when nothing names one.
-pub const DEFAULT_REGION: &str = "us-east-1";
+pub(crate) const DEFAULT_REGION: &str = "us-east-1";
 
 /// Credentials and the region that requests are signed for. `Debug` hides the secret and the token.
 #[derive(Debug, Clone)]

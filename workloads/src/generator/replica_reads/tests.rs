@@ -167,7 +167,7 @@ fn an_unanswered_node_is_asked_again_and_nobody_at_all_is_given_up() {
 fn a_cap_ends_them() {
     let mut system = System::new(&["k0", "k1"], Through::Replicas, 3);
     system.run(|_, _, _| Event {
-        error: Some(json!([crate::dynamodb::outcome::CAP_REACHED, "10"]).into()),
+        error: Some(json!([crate::dynamodb::CAP_REACHED, "10"]).into()),
         ..no_replica(0)
     });
     assert_eq!(system.asked.len(), 1);

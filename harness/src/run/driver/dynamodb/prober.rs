@@ -9,8 +9,8 @@ use std::time::{Duration, Instant};
 
 use futures_util::future::join_all;
 use growler_workloads::dynamodb::{Client, Failure};
-use growler_workloads::probe::{Canary, Service};
-use growler_workloads::workload::Mode;
+use growler_workloads::probe::Canary;
+use growler_workloads::workload::{Mode, Service};
 use parking_lot::Mutex;
 
 use crate::run::health::{Access, Health};

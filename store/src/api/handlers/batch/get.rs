@@ -16,9 +16,10 @@ use crate::api::response::consumed_capacity::{ConsumedCapacity, Usage, UsageByTa
 use crate::api::response::reply::{Reply, reply};
 use crate::compile_time::collect_tree::CollectTree;
 use crate::expression::Projection;
+use crate::item::Item;
 use crate::item::json::{RawItem, Wire, check_item};
+use crate::item::key::PrimaryKey;
 use crate::item::size::item_size;
-use crate::item::{Item, PrimaryKey};
 
 const MAX_KEYS: usize = 100;
 /// The most bytes of items in a response.

@@ -16,7 +16,8 @@ use crate::api::response::collection_metrics::{Collection, ItemCollectionMetrics
 use crate::api::response::consumed_capacity::{ConsumedCapacity, Usage, UsageByTable, shown_by_table};
 use crate::api::response::reply::{Reply, reply};
 use crate::item::json::{RawItem, Wire};
-use crate::item::{Item, PrimaryKey, SchemaMismatch, TableSchema};
+use crate::item::key::PrimaryKey;
+use crate::item::{Item, SchemaMismatch, TableSchema};
 use crate::mutation::{Action, Mutation};
 
 const MAX_WRITES: usize = 25;

@@ -5,8 +5,9 @@
 
 use crate::api::api_error::ApiError;
 use crate::expression::KeyCondition;
+use crate::item::Index;
 use crate::item::composite::{join, sort_condition};
-use crate::item::{Index, KeyAttribute, KeyValue, SortCondition};
+use crate::item::key::{KeyAttribute, KeyValue, SortCondition};
 
 /// The partition key and the range of sort keys that a condition selects.
 pub(super) fn select(condition: &KeyCondition, index: &Index) -> Result<(KeyValue, SortCondition), ApiError> {

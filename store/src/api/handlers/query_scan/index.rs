@@ -12,8 +12,8 @@ use crate::api::request::parameters::consistency;
 use crate::api::request::start_key;
 use crate::compile_time::collect_tree::CollectTree;
 use crate::expression::KeyCondition;
-use crate::item::key::{KeyRange, resume_at, segment_range};
-use crate::item::{Index, Item, KeyValue, Projected, SchemaMismatch, TableSchema};
+use crate::item::key::{KeyRange, KeyValue, resume_at, segment_range};
+use crate::item::{Index, Item, Projected, SchemaMismatch, TableSchema};
 
 /// An index that a request reads.
 pub(super) struct IndexReader<'a> {

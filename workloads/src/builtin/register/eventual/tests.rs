@@ -1,9 +1,8 @@
 //! What registers are asked for where reads may be stale.
 
 use super::*;
-use crate::generator::REPLICA_READ;
 use crate::workload::{Mode, Popularity};
-use growler_checker::history::{Number, Process};
+use growler_checker::history::{Number, Process, REPLICA_READ};
 use std::collections::{BTreeSet, HashSet};
 
 fn shape() -> Shape {
