@@ -15,7 +15,8 @@ use tokio::sync::watch;
 
 use super::protocol::command::{Command, Reply, TableId};
 use super::protocol::map::PartitionMap;
-use super::protocol::operation::{Operation, Outcome};
+use super::protocol::operation::Operation;
+use super::protocol::outcome::Outcome;
 use super::protocol::table::{Entries, Table};
 use super::protocol::transaction::{Part, Prepared};
 use super::protocol::usage::{Account, Resource};

@@ -10,6 +10,7 @@ pub mod group;
 pub(crate) mod log_encoding;
 pub(crate) mod map;
 pub mod operation;
+pub mod outcome;
 pub(crate) mod reconfiguration;
 pub(crate) mod row_format;
 pub(crate) mod table;

@@ -8,7 +8,8 @@ use std::time::Duration;
 
 use super::protocol::command::{Command, Reply, TableId, TableState};
 use super::protocol::control::Control;
-use super::protocol::operation::{Operation, Outcome};
+use super::protocol::operation::Operation;
+use super::protocol::outcome::Outcome;
 use super::protocol::table::{Entries, Table};
 use super::protocol::wire::CATALOGUE;
 use super::route::partitions::in_all;

@@ -12,7 +12,7 @@ use growler_store::expression::{Condition, Path};
 use growler_store::leader::options::{Options, Timing};
 use growler_store::leader::protocol::command::{Command, Reply};
 use growler_store::leader::protocol::group::Role;
-use growler_store::leader::protocol::operation::Outcome;
+use growler_store::leader::protocol::outcome::Outcome;
 use growler_store::leader::protocol::transaction::{Part, Prepared, Step};
 use growler_store::mutation::{Action, Mutation, MutationRefused};
 

@@ -33,7 +33,8 @@ use crate::item::replicas::{ReplicaChange, delete_for, merge, note_absent, repli
 use crate::leader::background::jobs::{POLL, supervise};
 use crate::leader::protocol::command::{TableId, TableState};
 use crate::leader::protocol::map::PartitionState;
-use crate::leader::protocol::operation::{Operation, Outcome, Query};
+use crate::leader::protocol::operation::{Operation, Query};
+use crate::leader::protocol::outcome::Outcome;
 use crate::leader::protocol::row_format::{conflicts_of, decode};
 use crate::leader::protocol::table::Table;
 use crate::leader::protocol::wire::{GroupId, encode};

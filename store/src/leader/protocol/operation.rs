@@ -1,22 +1,14 @@
-//! What the router asks of one replica group, and what comes of it. Both travel between nodes, and neither is stored.
-
-use std::sync::Arc;
+//! What the router asks of one replica group. It travels between nodes, and is not stored.
 
 use serde::{Deserialize, Serialize};
 
-use super::command::{Command, Reply, TableId};
+use super::command::{Command, TableId};
 use super::control::Control;
-use super::global_items::register::Register;
-use super::global_items::update::Trailer;
-use super::table::Entries;
-use super::transaction::AttemptId;
-use super::wire::{Look, RangeRead, Seen};
+use super::wire::{Look, RangeRead};
 use crate::engine::TableId as EngineTable;
-use crate::item::Item;
 use crate::item::global::ReplicaId;
 use crate::item::key::{KeyRange, PrimaryKey};
-use crate::mutation::Throttled;
-use crate::record::{Record, ShardPart, ShardRead};
+use crate::record::ShardRead;
 
 /// A request to one replica group.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -59,66 +51,9 @@ pub(crate) enum Query {
     Committed { token: String, fingerprint: u128 },
 }
 
-/// The result of an [`Operation`].
-#[derive(Clone, Debug, Serialize, Deserialize)]
-pub enum Outcome {
-    /// A command was applied.
-    Applied(Reply),
-    /// Whether a [`Control`] reached its aim. If not, it must be sent again.
-    TookEffect(bool),
-    Item(Option<Item>),
-    /// Items, and whether the page is full.
-    Page(Vec<Item>, bool),
-    Tables(Arc<Entries>),
-    /// None if the table has no such stream.
-    Shard(Option<ShardPart>),
-    /// In the order of the keys.
-    Seen(Vec<Seen>),
-    /// Rows, and whether the page is full.
-    Rows(Rows, bool),
-    /// After a read, or after a step of Paxos.
-    Register(Box<Register>),
-    Held(Vec<AttemptId>),
-    Log(LogPage),
-    Drained {
-        is_drained: bool,
-        is_sealed: bool,
-    },
-    /// The group has no such table, or another version of it.
-    NoSuchTable,
-    /// A read for which there is no capacity.
-    Throttled(Throttled),
-    /// Nothing happened: the partition is sealed, or about to be, and its children will serve the request.
-    Sealed,
-    /// Nothing happened: a plain write met a strongly consistent global table.
-    NeedsConsensus,
-    /// The response to [`Query::Committed`].
-    Committed(bool),
-}
-
-/// Keys and encoded values.
-pub(crate) type Rows = Vec<(Vec<u8>, Vec<u8>)>;
-
-/// A part of a partition's change log.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct LogPage {
-    /// How far the cursor has been noted.
-    pub(crate) noted: u64,
-    /// No record has a later sequence number.
-    pub(crate) end: u64,
-    pub(crate) is_sealed: bool,
-    pub(crate) records: Vec<(u64, (Record, Trailer))>,
-}
-
 impl Operation {
     /// Whether it may be sent again, whatever became of the first attempt.
     pub(crate) fn is_read(&self) -> bool {
         !matches!(self, Self::Propose(_) | Self::Control(_))
-    }
-}
-
-impl Outcome {
-    pub(crate) fn is_sealed(&self) -> bool {
-        matches!(self, Self::Sealed)
     }
 }

@@ -3,7 +3,7 @@
 //! The leader mode uses openraft through these names, so that a change of the library touches few lines.
 
 use super::command::Command;
-use super::operation::Outcome;
+use super::outcome::Outcome;
 use crate::leader::runtime::NodeRuntime;
 
 /// A node of the cluster, numbered from 1: the founders in the order of their names, then others as they join.

@@ -15,7 +15,6 @@ use serde::{Deserialize, Serialize};
 use super::command::TableId;
 use super::encoding::encode_after;
 use super::types::{NodeId, SnapshotMeta, TypeConfig, Vote};
-use crate::item::Item;
 use crate::item::index::IndexId;
 use crate::item::key::PrimaryKey;
 
@@ -76,17 +75,6 @@ pub struct Look {
     pub keys: Vec<(TableId, PrimaryKey)>,
     /// Whether the items are returned, or only their versions.
     pub shows_items: bool,
-}
-
-/// One item of a [`Look`].
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct Seen {
-    /// The item, if it exists and was requested.
-    pub item: Option<Item>,
-    /// The sequence number of the item's last change; for an absent item, that of its table's last deletion.
-    pub place: u64,
-    /// Whether a transaction has locked it.
-    pub is_held: bool,
 }
 
 /// A read of a range of storage keys.

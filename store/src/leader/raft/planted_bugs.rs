@@ -21,7 +21,7 @@ use crate::item::key::PrimaryKey;
 use crate::leader::options::{GroupOptions, Reads};
 use crate::leader::protocol::command::{Command, Reply, TableId};
 use crate::leader::protocol::group::ProposeError;
-use crate::leader::protocol::operation::Outcome;
+use crate::leader::protocol::outcome::Outcome;
 use crate::leader::protocol::types::TypeConfig;
 use crate::leader::runtime::NodeContext;
 use crate::leader::state_machine::state::{GroupState, NoSuchTable};

@@ -8,7 +8,7 @@ use openraft::errors::{ClientWriteError, ForwardToLeader, RaftError};
 use crate::compile_time::erased::Erased;
 use crate::leader::protocol::command::Command;
 use crate::leader::protocol::group::{NotLeader, ProposeError};
-use crate::leader::protocol::operation::Outcome;
+use crate::leader::protocol::outcome::Outcome;
 use crate::leader::protocol::types::TypeConfig;
 use crate::leader::runtime::NodeContext;
 use crate::leader::state_machine::machine::Machine;

@@ -48,7 +48,7 @@ use crate::leader::protocol::command::{Command, Reply, TableId};
 use crate::leader::protocol::control::Control;
 use crate::leader::protocol::group::{GroupStatus, NotLeader, ProposeError, Role};
 use crate::leader::protocol::log_encoding::control_command;
-use crate::leader::protocol::operation::Outcome;
+use crate::leader::protocol::outcome::Outcome;
 use crate::leader::protocol::reconfiguration::{GroupReport, Members};
 use crate::leader::protocol::types::{LogId, NodeId, SnapshotMeta, TypeConfig, Vote};
 use crate::leader::protocol::wire::GroupId;

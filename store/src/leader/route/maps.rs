@@ -7,7 +7,8 @@ use crate::api::backend::BackendError;
 use crate::leader::protocol::cluster_message::Message;
 use crate::leader::protocol::control::Control;
 use crate::leader::protocol::map::PartitionMap;
-use crate::leader::protocol::operation::{Operation, Outcome};
+use crate::leader::protocol::operation::Operation;
+use crate::leader::protocol::outcome::Outcome;
 use crate::leader::protocol::wire::{CATALOGUE, GroupId};
 use crate::world::Mono;
 

@@ -12,7 +12,7 @@ use crate::leader::protocol::control::Import;
 use crate::leader::protocol::global_items::register::{Register, Step};
 use crate::leader::protocol::global_items::update::Update;
 use crate::leader::protocol::global_items::versions::{Version, Versions};
-use crate::leader::protocol::operation::Outcome;
+use crate::leader::protocol::outcome::Outcome;
 use crate::leader::protocol::row_format::{conflicts_of, decode, encode, is_held, item};
 use crate::leader::protocol::table::Table;
 use crate::mutation::Change;

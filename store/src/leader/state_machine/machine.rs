@@ -27,7 +27,7 @@ use crate::engine::{Chunks, GroupSnapshot, GroupWrite};
 use crate::leader::protocol::command::{Command, Reply};
 use crate::leader::protocol::control::{Control, Logged};
 use crate::leader::protocol::log_encoding::logged;
-use crate::leader::protocol::operation::Outcome;
+use crate::leader::protocol::outcome::Outcome;
 use crate::leader::protocol::types::{Entry, LogId, SnapshotMeta, StoredMembership, TypeConfig};
 use crate::leader::protocol::wire::group_name;
 use crate::mutation::Semantics;

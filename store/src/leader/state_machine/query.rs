@@ -3,13 +3,13 @@
 use std::io;
 use std::ops::ControlFlow;
 
-use super::changelog;
-use super::participant;
 use super::state::{GroupState, position_in};
+use super::{changelog, participant};
 use crate::engine::{self, Direction, GroupRows};
 use crate::item::key::KeyRange;
 use crate::leader::protocol::global_items::register::Register;
-use crate::leader::protocol::operation::{LogPage, Operation, Outcome, Query, Rows};
+use crate::leader::protocol::operation::{Operation, Query};
+use crate::leader::protocol::outcome::{LogPage, Outcome, Rows};
 use crate::leader::protocol::row_format::sequence_number;
 use crate::leader::protocol::table::Table;
 

@@ -9,14 +9,13 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use super::changelog;
-use super::participant;
 use super::state::Position;
+use super::{changelog, participant};
 use crate::bugs::{Bug, Bugs};
 use crate::engine::{Direction, GroupRows, GroupWrite, KeyRange, TableId as EngineTable};
 use crate::leader::protocol::command::{Command, Reply};
 use crate::leader::protocol::control::{PHASE, Phase, SplitStep};
-use crate::leader::protocol::operation::Outcome;
+use crate::leader::protocol::outcome::Outcome;
 use crate::leader::protocol::row_format::{
     TOKENS, TOKENS_BY_END, decode, encode, entries_of, item, records_of, sequence_number, side_tables,
 };

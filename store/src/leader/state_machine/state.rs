@@ -25,12 +25,13 @@ use crate::item::{Item, TableSchema};
 use crate::leader::protocol::command::TableId;
 use crate::leader::protocol::control::{MAP, Phase};
 use crate::leader::protocol::map::PartitionMap;
+use crate::leader::protocol::outcome::Seen;
 use crate::leader::protocol::row_format::{
     Row, decode, encode, entries_of, holds_of, item, sequence_number, sequence_of,
 };
 use crate::leader::protocol::table::Entries;
 use crate::leader::protocol::types::{LogId, StoredMembership};
-use crate::leader::protocol::wire::{Look, RangeRead, Seen};
+use crate::leader::protocol::wire::{Look, RangeRead};
 use crate::record::{Record, ShardPart, ShardRead};
 
 /// The name of the [`Position`] among a group's metadata.

@@ -39,7 +39,7 @@ use crate::item::key::KeyValue;
 use crate::leader::options::Options;
 use crate::leader::protocol::command::{Command, Reply};
 use crate::leader::protocol::group::Role;
-use crate::leader::protocol::operation::Outcome;
+use crate::leader::protocol::outcome::Outcome;
 use crate::leader::protocol::transaction::{AttemptId, Part, Prepared, Step, Token};
 use crate::leader::protocol::wire::{GroupId, group_name};
 use crate::leader::raft::raft_group::RaftGroup;

@@ -12,8 +12,9 @@ use crate::bugs::Bug;
 use crate::compile_time::collect_tree::CollectTree;
 use crate::item::key::PrimaryKey;
 use crate::leader::protocol::command::TableId;
-use crate::leader::protocol::operation::{Operation, Outcome};
-use crate::leader::protocol::wire::{Look, Seen};
+use crate::leader::protocol::operation::Operation;
+use crate::leader::protocol::outcome::{Outcome, Seen};
+use crate::leader::protocol::wire::Look;
 use crate::leader::route::{Router, Split, odd};
 use crate::leader::tables::Tables;
 

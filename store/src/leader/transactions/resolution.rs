@@ -7,7 +7,7 @@ use futures_util::future::try_join_all;
 
 use crate::api::backend::BackendError;
 use crate::leader::protocol::command::{Command, Reply};
-use crate::leader::protocol::operation::Outcome;
+use crate::leader::protocol::outcome::Outcome;
 use crate::leader::protocol::transaction::AttemptId;
 use crate::leader::protocol::wire::GroupId;
 use crate::leader::route::{Router, odd};
