@@ -22,7 +22,7 @@ use growler_nemesis::roster::Roster;
 use growler_nemesis::run::ActiveFault;
 use growler_results::verdict::errors::ErrorCounts;
 use growler_results::verdict::node_events::{NodeEvent, Occasion, Period, Probe, ProbeRequest, Round, Time};
-use growler_workloads::probe::Service;
+use growler_workloads::workload::Service;
 use parking_lot::Mutex;
 use tokio::sync::{Semaphore, watch};
 use tokio::task::JoinSet;

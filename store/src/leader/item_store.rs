@@ -12,21 +12,22 @@ use super::capacity::Capacity;
 use super::extensions::Extensions;
 use super::global::strong::StrongTable;
 use super::protocol::command::{Command, Reply, TableId};
-use super::protocol::operation::{Operation, Outcome};
+use super::protocol::operation::Operation;
+use super::protocol::outcome::Outcome;
 use super::protocol::wire::{GroupId, RangeRead, partition_name};
 use super::route::{Router, odd};
 use super::tables::Tables;
 use super::transactions::coordinator::Coordinator;
 use super::transactions::reader::Reader;
 use crate::api::backend::{
-    Got, IndexRange, Page, QueryRange, ScanRange, Together, Transacted, Transaction, Written,
+    BackendError, Consistency, Got, IndexRange, Page, QueryRange, ScanRange, Together, Transacted,
+    Transaction, Written,
 };
-use crate::api::{BackendError, Consistency};
 use crate::bugs::Bug;
 use crate::item::index::IndexId;
-use crate::item::key::{KeyRange, hashes};
+use crate::item::key::{KeyRange, KeyValue, PrimaryKey, hashes};
 use crate::item::size::item_size;
-use crate::item::{Item, KeyValue, Number, PrimaryKey};
+use crate::item::{Item, Number};
 use crate::mutation::Mutation;
 
 /// Serves requests on items.

@@ -11,16 +11,16 @@ use super::capacity::Capacity;
 use super::extensions::Extensions;
 use super::global::regions::RegionRequest;
 use super::protocol::cluster_message::Message;
-use super::protocol::operation::{Operation, Outcome};
+use super::protocol::operation::Operation;
+use super::protocol::outcome::Outcome;
 use super::protocol::wire::{Answer, GroupId, Refusal, Request, encode};
 use super::raft::raft_group::RaftGroup;
 use super::raft::snapshot_transfer::Transfers;
 use super::route::Router;
 use super::state_machine::machine::SnapshotContent;
 use super::topology::founding::Confirmation;
-use super::topology::joining;
-use super::topology::moves;
-use crate::api::BackendError;
+use super::topology::{joining, moves};
+use crate::api::backend::BackendError;
 use crate::peer::Service;
 
 pub(crate) struct PeerService {

@@ -8,13 +8,14 @@ use std::time::Duration;
 
 use super::protocol::command::{Command, Reply, TableId, TableState};
 use super::protocol::control::Control;
-use super::protocol::operation::{Operation, Outcome};
+use super::protocol::operation::Operation;
+use super::protocol::outcome::Outcome;
 use super::protocol::table::{Entries, Table};
 use super::protocol::wire::CATALOGUE;
 use super::route::partitions::in_all;
 use super::route::{Router, odd};
 use super::state_machine::catalogue::by_name;
-use crate::api::BackendError;
+use crate::api::backend::BackendError;
 use crate::item::definition::TableDefinition;
 
 /// How often unfinished tables are checked, and so how long their initiator has before the leader takes over.

@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use futures_util::future::try_join_all;
 
-use crate::api::BackendError;
+use crate::api::backend::BackendError;
 use crate::compile_time::collect_tree::CollectTree;
 use crate::item::size::item_size;
 use crate::leader::backup::archive::manifest::{Change, Cut, Manifest, Mark};
@@ -20,7 +20,8 @@ use crate::leader::protocol::command::TableId;
 use crate::leader::protocol::derived::{FINISHED, Feed};
 use crate::leader::protocol::global_items::update::Trailer;
 use crate::leader::protocol::map::PartitionState;
-use crate::leader::protocol::operation::{Operation, Outcome, Query};
+use crate::leader::protocol::operation::{Operation, Query};
+use crate::leader::protocol::outcome::Outcome;
 use crate::leader::protocol::transaction::AttemptId;
 use crate::leader::protocol::wire::GroupId;
 use crate::leader::route::partitions::{in_all, note, unexpected};

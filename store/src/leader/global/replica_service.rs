@@ -3,13 +3,14 @@
 use std::sync::Arc;
 
 use super::regions::{Heads, Target};
-use crate::api::BackendError;
+use crate::api::backend::BackendError;
 use crate::item::key::KeyRange;
 use crate::leader::protocol::command::TableId;
 use crate::leader::protocol::control::Import;
 use crate::leader::protocol::global_items::register::{Register, Step};
 use crate::leader::protocol::global_items::update::Update;
-use crate::leader::protocol::operation::{Operation, Outcome, Query};
+use crate::leader::protocol::operation::{Operation, Query};
+use crate::leader::protocol::outcome::Outcome;
 use crate::leader::protocol::row_format::{decode, hash_of, versions_of};
 use crate::leader::route::partitions::{at_hash, import_all, importing, rows, unexpected};
 use crate::leader::route::{Router, unavailable, unreadable};

@@ -16,13 +16,13 @@ use super::command::TableId;
 use super::encoding::encode_after;
 use super::types::{NodeId, SnapshotMeta, TypeConfig, Vote};
 use crate::item::index::IndexId;
-use crate::item::{Item, PrimaryKey};
+use crate::item::key::PrimaryKey;
 
 /// A replica group's number: 0 is the catalogue, partition `p` is group `p + 1`.
 pub type GroupId = u32;
 
 /// The catalogue's group.
-pub const CATALOGUE: GroupId = 0;
+pub(crate) const CATALOGUE: GroupId = 0;
 
 /// A partition's name, as clients see it.
 #[must_use]
@@ -77,17 +77,6 @@ pub struct Look {
     pub shows_items: bool,
 }
 
-/// One item of a [`Look`].
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct Seen {
-    /// The item, if it exists and was requested.
-    pub item: Option<Item>,
-    /// The sequence number of the item's last change; for an absent item, that of its table's last deletion.
-    pub place: u64,
-    /// Whether a transaction has locked it.
-    pub is_held: bool,
-}
-
 /// A read of a range of storage keys.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct RangeRead {
@@ -107,7 +96,7 @@ pub struct RangeRead {
 
 /// Why an operation failed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Refusal {
+pub(crate) enum Refusal {
     /// This node does not lead the group, or cannot prove it. Nothing was appended. `hint` may be the leader.
     NotLeader { hint: Option<NodeId> },
     /// Nothing was appended, and asking elsewhere would not help.
@@ -117,6 +106,6 @@ pub enum Refusal {
 }
 
 /// Encodes a request or a response. It never fails for the types of this module.
-pub fn encode<T: Serialize>(value: &T) -> Result<Bytes, postcard::Error> {
+pub(crate) fn encode<T: Serialize>(value: &T) -> Result<Bytes, postcard::Error> {
     encode_after(&[], value).map(Bytes::from)
 }

@@ -5,7 +5,7 @@ use std::ops::Bound;
 use futures_util::future::try_join_all;
 
 use super::{Router, odd, unavailable};
-use crate::api::BackendError;
+use crate::api::backend::BackendError;
 use crate::engine::TableId as EngineTable;
 use crate::item::Item;
 use crate::item::key::{KeyRange, hashes};
@@ -14,7 +14,8 @@ use crate::leader::protocol::command::{Command, TableId};
 use crate::leader::protocol::control::{Control, Import, MAX_IMPORTED};
 use crate::leader::protocol::derived::Feed;
 use crate::leader::protocol::map::PartitionState;
-use crate::leader::protocol::operation::{Operation, Outcome, Query, Rows};
+use crate::leader::protocol::operation::{Operation, Query};
+use crate::leader::protocol::outcome::{Outcome, Rows};
 use crate::leader::protocol::row_format::hash_of;
 use crate::leader::protocol::table::Table;
 use crate::leader::protocol::wire::GroupId;

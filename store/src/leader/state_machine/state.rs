@@ -19,17 +19,19 @@ use super::participant::{self, Unfinished};
 use crate::engine::{
     Chunks, Direction, Engine, GroupId, GroupRead, GroupRows, GroupSnapshot, GroupWal, GroupWrite, KeyRange,
 };
+use crate::item::key::PrimaryKey;
 use crate::item::size::item_size;
-use crate::item::{Item, PrimaryKey, TableSchema};
+use crate::item::{Item, TableSchema};
 use crate::leader::protocol::command::TableId;
 use crate::leader::protocol::control::{MAP, Phase};
 use crate::leader::protocol::map::PartitionMap;
+use crate::leader::protocol::outcome::Seen;
 use crate::leader::protocol::row_format::{
     Row, decode, encode, entries_of, holds_of, item, sequence_number, sequence_of,
 };
 use crate::leader::protocol::table::Entries;
 use crate::leader::protocol::types::{LogId, StoredMembership};
-use crate::leader::protocol::wire::{Look, RangeRead, Seen};
+use crate::leader::protocol::wire::{Look, RangeRead};
 use crate::record::{Record, ShardPart, ShardRead};
 
 /// The name of the [`Position`] among a group's metadata.
@@ -235,7 +237,7 @@ impl GroupState {
     }
 
     /// Reads the page of a table after a key, for a background scan, and returns whether there may be more.
-    pub fn items_behind(&self, table: TableId, key: Option<Vec<u8>>) -> io::Result<(Vec<Item>, bool)> {
+    pub(crate) fn items_behind(&self, table: TableId, key: Option<Vec<u8>>) -> io::Result<(Vec<Item>, bool)> {
         let read = RangeRead {
             table,
             index: None,

@@ -32,15 +32,14 @@ use rand::rngs::ChaCha8Rng;
 use tokio::sync::oneshot;
 
 use super::resolution::{decide, end, settle};
-use crate::api::BackendError;
-use crate::api::backend::{Transacted, Transaction};
+use crate::api::backend::{BackendError, Transacted, Transaction};
 use crate::bugs::Bug;
 use crate::compile_time::collect_tree::CollectTree;
-use crate::item::KeyValue;
+use crate::item::key::KeyValue;
 use crate::leader::options::Options;
 use crate::leader::protocol::command::{Command, Reply};
 use crate::leader::protocol::group::Role;
-use crate::leader::protocol::operation::Outcome;
+use crate::leader::protocol::outcome::Outcome;
 use crate::leader::protocol::transaction::{AttemptId, Part, Prepared, Step, Token};
 use crate::leader::protocol::wire::{GroupId, group_name};
 use crate::leader::raft::raft_group::RaftGroup;
