@@ -79,3 +79,17 @@ fn a_supervisor_hides_neither_a_crash_nor_a_restart() {
         assert_eq!(log.contains("node-crashed"), is_crash, "{log}");
     }
 }
+
+#[test]
+#[ignore = "long"]
+fn a_supervisor_hides_no_crash_on_the_first_request_after_a_restart() {
+    let directory = directory_with_server();
+    let run = "while true; do python3 server.py {{ port.client }} -101 second; done";
+    let keys = format!("ports = ['client']\nrun = '{run}'");
+
+    let (_, log) =
+        test(directory.path(), &keys, "--faults kill --plan random --time 10s --rate 100 --seed 188494103");
+    let log = Vec::from_iter(log.split_whitespace()).join(" ");
+    let is_crash = log.contains("node-crashed") && log.contains("exited with status 101");
+    assert!(is_crash || (!knows_exit_status() && log.contains("only Linux 6.15 or later can tell")), "{log}");
+}

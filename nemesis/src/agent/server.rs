@@ -19,7 +19,6 @@ use super::protocol::{
     AgentMessage, ConnectError, DriverMessage, Effect, NodeSpec, Opened, Request, VERSION, encode,
 };
 use super::watchdog::Watchdog;
-use crate::platform::server_watch::ServerWatch;
 
 const HEARTBEAT: Duration = Duration::from_millis(200);
 const LOCK_POLL: Duration = Duration::from_millis(50);
@@ -240,7 +239,7 @@ impl Server {
             for end in self.host.service.poll_server() {
                 self.send(AgentMessage::ServerEnd(end));
             }
-            sleep(ServerWatch::INTERVAL).await;
+            sleep(self.host.service.server_pause()).await;
         }
     }
 

@@ -30,6 +30,11 @@ impl Socket {
         })
     }
 
+    /// Whether it is a connection that one side has closed. The kernel keeps it for a while, also after its process has ended.
+    pub(crate) fn is_closed(&self) -> bool {
+        !matches!(self.state, ESTABLISHED | SYN_RECEIVED | LISTENING)
+    }
+
     /// By address, since a connection has no inode until it is accepted.
     pub(crate) fn is_connected_to(&self, listener: &Self) -> bool {
         matches!(self.state, ESTABLISHED | SYN_RECEIVED)

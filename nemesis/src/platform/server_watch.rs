@@ -1,6 +1,8 @@
 //! Watches a node's *server*: the process that owns its listening socket. Under a supervisor such as supervisord, the server
 //! can die and be restarted while the node's main process lives on.
 
+mod candidates;
+
 use std::collections::BTreeSet;
 use std::os::unix::process::ExitStatusExt;
 use std::process::ExitStatus;
@@ -10,6 +12,7 @@ use nix::sys::signal::Signal;
 use nix::unistd::Pid;
 use serde::{Deserialize, Serialize};
 
+use self::candidates::Candidates;
 use super::proc_net::{LISTENING, Socket, add_inodes, read_table};
 use super::{ExitWatch, Stat, all_processes, descendants_among};
 
@@ -92,8 +95,7 @@ impl Server {
     pub(crate) fn open(pid: Pid) -> Option<Self> {
         let exit = ExitWatch::open(pid);
         let started = Stat::read(pid)?.started;
-        let program = std::fs::read_to_string(format!("/proc/{pid}/comm")).ok()?;
-        Some(Self { pid, started, program: program.trim().to_owned(), exit, ended: None })
+        Some(Self { pid, started, program: program_of(pid)?, exit, ended: None })
     }
 
     fn is_alive(&self) -> bool {
@@ -106,6 +108,10 @@ impl Server {
         let ago = self.ended.get_or_insert_with(Instant::now).elapsed();
         ServerEnd { program: self.program.clone(), cause, ago }
     }
+}
+
+fn program_of(pid: Pid) -> Option<String> {
+    Some(std::fs::read_to_string(format!("/proc/{pid}/comm")).ok()?.trim().to_owned())
 }
 
 #[derive(Debug, Default)]
@@ -125,55 +131,87 @@ pub struct ServerWatch {
     main: Option<u32>,
     port: Option<u16>,
     state: State,
+    /// The program of the latest server that was found, also before the node was restarted.
+    program: Option<String>,
+    candidates: Candidates,
+    searched: Option<Instant>,
 }
 
 impl ServerWatch {
-    /// How often to call [`Self::poll`].
+    /// The time between two searches for the server.
     pub const INTERVAL: Duration = Duration::from_millis(250);
+
+    /// The least time between two looks at processes, which a server must outlive to be noticed.
+    const TICK: Duration = Duration::from_millis(5);
+
+    /// How long to wait before the next [`Self::poll`].
+    #[must_use]
+    pub fn pause(&self) -> Duration {
+        match self.state {
+            State::Unsupervised => Self::INTERVAL,
+            // A look takes longer with every thread, and must not take CPU from the nodes.
+            _ => (Self::TICK * self.candidates.threads / 10).clamp(Self::TICK, Self::INTERVAL),
+        }
+    }
 
     /// Looks at the node once. `main` is its main process, or none while it is down or being stopped. `port` is where clients
     /// connect, if that is known.
-    pub fn poll(&mut self, main: Option<u32>, port: Option<u16>) -> Option<ServerEnd> {
+    pub fn poll(&mut self, main: Option<u32>, port: Option<u16>) -> Vec<ServerEnd> {
         if (self.main, self.port) != (main, port) {
-            *self = Self { main, port, state: State::Searching };
+            *self = Self { main, port, program: self.program.take(), ..Self::default() };
         }
-        let main = main?;
-
-        let (state, end) = match std::mem::take(&mut self.state) {
-            State::Searching => (search(main, port), None),
-            State::Unsupervised => (State::Unsupervised, None),
-            State::Running(server) if server.is_alive() => (State::Running(server), None),
-            State::Running(mut server) | State::Ended(mut server) => match (search(main, port), server.end())
-            {
-                // A failure counts at once, and any other end when a successor listens.
-                (State::Searching, end) if !end.cause.is_own_failure() => (State::Ended(server), None),
-                (next, end) => (next, Some(end)),
-            },
-        };
-        self.state = state;
-        end
+        // A failure counts once the main process has outlived it, and any other end when a successor listens.
+        self.look(|end| end.cause.is_own_failure() && end.ago >= Self::INTERVAL / 2)
     }
 
-    /// Returns a crash, or a possible one, that no poll has returned. Call it just before the node is stopped. Afterwards the
+    /// Returns the crashes, and possible ones, that no poll has returned. Call it just before the node is stopped. Afterwards a
     /// crash could not be told from the server's reaction to the stop.
-    pub fn take_crash(&mut self) -> Option<ServerEnd> {
-        let (State::Running(server) | State::Ended(server)) = &mut self.state else { return None };
-        if server.is_alive() {
-            return None;
+    pub fn take_crashes(&mut self) -> Vec<ServerEnd> {
+        self.searched = None;
+        // Growler may have sent a signal itself, as at a crash point.
+        self.look(|end| end.cause.is_own_failure() || end.cause == EndCause::Unknown)
+    }
+
+    /// Returns the ends of the servers that have a successor, and of those that `is_urgent` accepts.
+    fn look(&mut self, is_urgent: impl Fn(&ServerEnd) -> bool) -> Vec<ServerEnd> {
+        let Some(main) = self.main else { return Vec::new() };
+        match &self.state {
+            State::Unsupervised => return Vec::new(),
+            State::Running(server) if server.is_alive() => return Vec::new(),
+            State::Running(_) | State::Ended(_) | State::Searching => (),
         }
 
-        let end = server.end();
-        self.state = State::Searching;
-        // Growler may have sent the signal itself, as at a crash point.
-        (end.cause.is_own_failure() || end.cause == EndCause::Unknown).then_some(end)
-    }
-}
+        let ended = self.candidates.follow(main, self.program.as_deref());
+        if ended.is_empty() && self.searched.is_some_and(|time| time.elapsed() < Self::INTERVAL) {
+            return Vec::new();
+        }
 
-fn search(main: u32, port: Option<u16>) -> State {
-    match find_server(main, port) {
-        Some(pid) if pid == main => State::Unsupervised,
-        Some(pid) => Server::open(Pid::from_raw(pid.cast_signed())).map_or(State::Searching, State::Running),
-        None => State::Searching,
+        let sockets = tcp_sockets(main);
+        let listener = find_listener(main, self.port, &sockets);
+        let found = listener.and_then(|pid| Server::open(Pid::from_raw(pid.cast_signed())));
+        self.searched = Some(Instant::now());
+        self.candidates.sift(ended, &sockets, self.port, found.as_ref());
+
+        let is_due = |end: &ServerEnd| found.is_some() || is_urgent(end);
+        let mut ends = Vec::new();
+        if let State::Running(mut server) | State::Ended(mut server) = std::mem::take(&mut self.state) {
+            match server.end() {
+                end if is_due(&end) => ends.push(end),
+                _ => self.state = State::Ended(server),
+            }
+        }
+        let is_supervised = listener != Some(main);
+        let program = found.as_ref().map(|server| &server.program).or(self.program.as_ref());
+        if let Some(program) = program.filter(|_| is_supervised) {
+            ends.extend(self.candidates.take_missed(program, is_due));
+        }
+
+        if let Some(server) = found {
+            self.program = is_supervised.then(|| server.program.clone());
+            self.state = if is_supervised { State::Running(server) } else { State::Unsupervised };
+            (self.candidates, self.searched) = Default::default();
+        }
+        ends
     }
 }
 
@@ -181,7 +219,14 @@ fn search(main: u32, port: Option<u16>) -> State {
 /// comes before its children. Without a port, any that has a connection will do, which rules out an idle sshd or exporter.
 #[must_use]
 pub fn find_server(main: u32, port: Option<u16>) -> Option<u32> {
-    let sockets: Vec<Socket> = ["tcp", "tcp6"].into_iter().flat_map(|name| read_table(main, name)).collect();
+    find_listener(main, port, &tcp_sockets(main))
+}
+
+fn tcp_sockets(main: u32) -> Vec<Socket> {
+    ["tcp", "tcp6"].into_iter().flat_map(|name| read_table(main, name)).collect()
+}
+
+fn find_listener(main: u32, port: Option<u16>, sockets: &[Socket]) -> Option<u32> {
     let is_wanted = |listener: &&Socket| match port {
         Some(port) => listener.local.port() == port,
         None => sockets.iter().any(|socket| socket.is_connected_to(listener)),
@@ -207,7 +252,8 @@ pub fn find_server(main: u32, port: Option<u16>) -> Option<u32> {
 
 #[cfg(test)]
 mod tests {
-    use std::process::Command;
+    use std::io::{BufRead, BufReader, Write};
+    use std::process::{ChildStdin, Command, Stdio};
 
     use nix::sys::signal::kill;
 
@@ -227,22 +273,97 @@ mod tests {
 
         for (signal, cause) in cases {
             let mut command = Command::new("sh");
-            command.args(["-c", "ulimit -c 0; echo; exec sleep 600"]).stdout(std::process::Stdio::piped());
+            command.args(["-c", "ulimit -c 0; echo; exec sleep 600"]).stdout(Stdio::piped());
             let mut child = command.spawn().unwrap();
             std::io::Read::read_exact(child.stdout.as_mut().unwrap(), &mut [0]).unwrap();
             let pid = Pid::from_raw(child.id().cast_signed());
             let state = State::Running(Server::open(pid).unwrap());
-            let mut watch = ServerWatch { main: Some(std::process::id()), port: Some(0), state };
+            let mut watch = ServerWatch {
+                main: Some(std::process::id()),
+                port: Some(0),
+                state,
+                ..ServerWatch::default()
+            };
 
             if let Some(signal) = signal {
                 kill(pid, signal).unwrap();
                 wait_for_exit(pid);
             }
-            assert_eq!(watch.take_crash().map(|end| end.cause), cause, "{signal:?}");
-            assert_eq!(watch.take_crash(), None, "{signal:?}");
+            assert_eq!(watch.take_crashes().pop().map(|end| end.cause), cause, "{signal:?}");
+            assert_eq!(watch.take_crashes(), [], "{signal:?}");
 
             child.kill().unwrap();
             child.wait().unwrap();
+        }
+    }
+
+    /// Polls until `is_done`, and returns the ends.
+    fn poll_until(
+        watch: &mut ServerWatch,
+        (main, port): (u32, u16),
+        is_done: impl Fn(&ServerWatch) -> bool,
+    ) -> Vec<ServerEnd> {
+        let (mut ends, began) = (Vec::new(), Instant::now());
+        while !is_done(watch) {
+            assert!(began.elapsed() < Duration::from_secs(120), "{watch:?}");
+            ends.extend(watch.poll(Some(main), Some(port)));
+            std::thread::sleep(watch.pause());
+        }
+        ends
+    }
+
+    /// The first process lives its whole life as a server between two polls.
+    #[test]
+    #[cfg(target_os = "linux")]
+    fn a_server_that_no_search_saw_counts_if_it_served_or_crashed() {
+        const SERVER: &str = "import os, socket, sys
+port = socket.socket(); port.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+port.bind(('127.0.0.1', int(os.environ['PORT'])))
+print(os.getpid(), port.getsockname()[1], flush=True)
+exec(input())";
+        let serve = "port.listen(); a = socket.create_connection(port.getsockname()); port.accept()[0].close(); a.close()";
+        let cases = [
+            (format!("{serve}; os._exit(3)"), Some(EndCause::Failure(3))),
+            (format!("{serve}; os.kill(os.getpid(), 15)"), Some(EndCause::Exit)),
+            ("os.abort()".to_owned(), Some(EndCause::Crash("SIGABRT".to_owned()))),
+            ("os._exit(3)".to_owned(), None),
+        ];
+
+        for (life, cause) in cases {
+            // For each line, the supervisor starts a server on that port. It reaps none.
+            let supervisor = "import os, subprocess, sys; kept = []
+for _ in 'ab': kept.append(subprocess.Popen([sys.executable, '-c', sys.argv[1]], env={'PORT': os.read(0, 5).decode()})); os.waitid(os.P_PID, kept[-1].pid, os.WEXITED | os.WNOWAIT)";
+            let mut command = Command::new("sh");
+            command.args(["-c", "ulimit -c 0; exec python3 -c \"$0\" \"$1\"", supervisor, SERVER]);
+            let mut main = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
+            let mut input = main.stdin.take().unwrap();
+            let mut lines = BufReader::new(main.stdout.take().unwrap()).lines();
+            let mut start = |input: &mut ChildStdin, port: u16| -> (Pid, u16) {
+                input.write_all(format!("{port:05}").as_bytes()).unwrap();
+                let line = lines.next().unwrap().unwrap();
+                let (pid, port) = line.split_once(' ').unwrap();
+                (Pid::from_raw(pid.parse().unwrap()), port.parse().unwrap())
+            };
+
+            let (first, port) = start(&mut input, 0);
+            let mut watch = ServerWatch::default();
+            assert_eq!(watch.poll(Some(main.id()), Some(port)), []);
+            writeln!(input, "{life}").unwrap();
+            while Stat::read(first).is_some_and(|stat| !stat.exited) {
+                std::thread::sleep(ServerWatch::TICK);
+            }
+
+            start(&mut input, port);
+            writeln!(input, "port.listen(); sys.stdin.read()").unwrap();
+            let is_found = |watch: &ServerWatch| matches!(watch.state, State::Running(_));
+            let ends = poll_until(&mut watch, (main.id(), port), is_found);
+            drop(input);
+            main.wait().unwrap();
+            assert_eq!(
+                Vec::from_iter(ends.into_iter().map(|end| end.cause)),
+                Vec::from_iter(cause),
+                "{life}"
+            );
         }
     }
 

@@ -54,14 +54,12 @@ struct Observed {
 
 impl Observed {
     fn poll(&mut self, main: Option<u32>, port: Option<u16>) {
-        let end = self.watch.poll(main, port);
-        self.note(end);
+        self.watch.poll(main, port).into_iter().for_each(|end| self.note(end));
     }
 
-    fn note(&mut self, end: Option<ServerEnd>) {
-        let Some(end) = end else { return };
+    fn note(&mut self, end: ServerEnd) {
         // Until the node is first ready, its supervisor may retry a server that gives up, as for a lack of peers.
-        let is_starting = self.first_ready.is_none_or(|ready| end.noticed() < ready + ServerWatch::INTERVAL);
+        let is_starting = self.first_ready.is_none_or(|ready| end.noticed() < ready);
         if !is_starting || matches!(end.cause, EndCause::Crash(_)) {
             self.ends.push((end.noticed(), end));
         }
@@ -112,16 +110,17 @@ impl LocalServers {
     }
 
     pub(super) fn note_ready(&self, node: &str) {
-        if let Some(observed) = self.observed.get(node) {
-            observed.lock().first_ready.get_or_insert_with(Instant::now);
+        if let Some(observed) = self.observed.get(node).filter(|one| one.lock().first_ready.is_none()) {
+            // An earlier end must not be noticed later.
+            self.note_crash(node);
+            observed.lock().first_ready = Some(Instant::now());
         }
     }
 
     /// Records a crash of the node's server since the last poll. Call it before stopping the node, which would hide that crash.
     pub(super) fn note_crash(&self, node: &str) {
         let Some(mut observed) = self.observed.get(node).map(|observed| observed.lock()) else { return };
-        let crash = observed.watch.take_crash();
-        observed.note(crash);
+        observed.watch.take_crashes().into_iter().for_each(|crash| observed.note(crash));
     }
 
     /// Call it after killing the node's processes. Probes the node's port, twice if need be, and fails if a server is still
@@ -162,6 +161,7 @@ async fn watch(
 ) {
     while let Some(main) = processes.upgrade().map(|processes| undisturbed_pid(&processes, &node)) {
         observed.lock().poll(main, port);
-        tokio::time::sleep(ServerWatch::INTERVAL).await;
+        let pause = observed.lock().watch.pause();
+        tokio::time::sleep(pause).await;
     }
 }

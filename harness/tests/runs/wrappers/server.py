@@ -1,6 +1,7 @@
 """The tutorial's storage behind one port, without replication. Its first process ends after 100 requests.
 
 The second argument is the signal that ends it, or else its negated exit status. With 0, it does not end.
+With a third argument, the second process ends instead, on its first request.
 """
 import json
 import os
@@ -14,6 +15,10 @@ port, signal = int(sys.argv[1]), int(sys.argv[2])
 state = Path("state.json")
 is_first = not state.exists()
 tables = {} if is_first else json.loads(state.read_text())
+with open("starts", "a") as starts:
+    starts.write(".")
+    is_second = starts.tell() == 2
+last_request = (1 if is_second else None) if sys.argv[3:] else (100 if is_first else None)
 
 
 class Handler(BaseHTTPRequestHandler):
@@ -21,7 +26,7 @@ class Handler(BaseHTTPRequestHandler):
 
     def do_POST(self):
         Handler.served += 1
-        if signal and is_first and Handler.served == 100:
+        if signal and Handler.served == last_request:
             if signal < 0:
                 os._exit(-signal)
             os.kill(os.getpid(), signal)

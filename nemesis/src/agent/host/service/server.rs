@@ -1,6 +1,8 @@
 //! Watches the process that owns the node's listening socket, and the node's companions. A supervisor inside the node may
 //! restart them.
 
+use std::time::{Duration, Instant};
+
 use nix::unistd::Pid;
 
 use super::Service;
@@ -13,6 +15,8 @@ const ENDS_KEPT: usize = 16;
 #[derive(Default)]
 pub(super) struct Servers {
     watch: ServerWatch,
+    /// When the node was last searched for a listener on the endpoint's port.
+    port_searched: Option<Instant>,
     /// The ends that the driver has not been told of.
     ends: Vec<ServerEnd>,
     /// The required companions, alive or not, in the order in which they were found.
@@ -30,9 +34,14 @@ impl Service {
         let counts_restarts = !self.has_several();
 
         let mut servers = self.servers.lock();
-        let end = servers.watch.poll(main, port);
-        servers.ends.extend(end.filter(|end| counts_restarts || end.cause != EndCause::Exit));
+        let ends = servers.watch.poll(main, port);
+        servers.ends.extend(ends.into_iter().filter(|end| counts_restarts || end.cause != EndCause::Exit));
         std::mem::take(&mut servers.ends)
+    }
+
+    /// How long to wait before the next [`Self::poll_server`].
+    pub(crate) fn server_pause(&self) -> Duration {
+        self.servers.lock().watch.pause()
     }
 
     /// Starts to watch the required ones of the `live` companions, and returns how the latest earlier ones ended.
@@ -56,16 +65,23 @@ impl Service {
     /// Keeps a crash since the last poll, which a stop of the node would hide.
     pub(super) fn note_server_crash(&self) {
         let mut servers = self.servers.lock();
-        let crash = servers.watch.take_crash();
-        servers.ends.extend(crash);
+        let crashes = servers.watch.take_crashes();
+        servers.ends.extend(crashes);
     }
 
     /// The endpoint's port, once the node is known to listen there. Behind a forwarder, it never is.
     fn client_port(&self, main: u32) -> Option<u16> {
         self.spec.port?;
+        let is_due =
+            self.servers.lock().port_searched.is_none_or(|time| time.elapsed() >= ServerWatch::INTERVAL);
+        if is_due {
+            self.servers.lock().port_searched = Some(Instant::now());
+        }
+
         let mut seen = self.seen.lock();
-        seen.listens_on_port =
-            seen.listens_on_port || self.spec.is_owned || find_server(main, self.spec.port).is_some();
+        seen.listens_on_port = seen.listens_on_port
+            || self.spec.is_owned
+            || (is_due && find_server(main, self.spec.port).is_some());
         self.spec.port.filter(|_| seen.listens_on_port)
     }
 }

@@ -1,0 +1,129 @@
+//! Finds a server that listened and ended between two searches, as one does that crashes on its first request.
+//!
+//! A search is too slow to repeat all the time, and an exit status can be learned only of a process that was opened before it
+//! ended. So while no server is known, every descendant of the main process is a *candidate*. One that ends was the server if it
+//! ran the server's program, and left closed connections on the port. Without those it may have given up before it listened,
+//! which a supervisor may retry, so only a crash counts.
+
+use std::collections::{BTreeSet, VecDeque};
+use std::fs;
+use std::net::SocketAddr;
+
+use nix::unistd::Pid;
+
+use super::{EndCause, Server, ServerEnd, program_of};
+use crate::platform::proc_net::{LISTENING, Socket};
+
+/// How many ended candidates wait for the name of the server's program.
+const SUSPECTS_KEPT: usize = 16;
+
+#[derive(Debug)]
+struct Candidate {
+    process: Server,
+    /// Whether its parent runs the same program, as that of a PostgreSQL backend does.
+    is_worker: bool,
+}
+
+/// A candidate that has ended.
+pub(super) struct Ended {
+    process: Server,
+    /// The candidates that ran beside it, and have outlived it. None of them is its successor.
+    survivors: Vec<Pid>,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Candidates {
+    live: Vec<Candidate>,
+    /// The ended ones that were the server, if they ran its program.
+    suspects: VecDeque<Server>,
+    /// The remote addresses of the port's connections at the last search. None before the first.
+    clients: Option<BTreeSet<SocketAddr>>,
+    /// How many threads the last look had to ask for their children.
+    pub(super) threads: u32,
+}
+
+impl Candidates {
+    /// Opens the new descendants of `main`. Returns the candidates that have ended, except for workers and those that did not
+    /// run the server's `program`.
+    pub(super) fn follow(&mut self, main: u32, program: Option<&str>) -> Vec<Ended> {
+        let mut ended: Vec<_> = self.live.extract_if(.., |candidate| !candidate.process.is_alive()).collect();
+        ended.retain(|one| !one.is_worker && program.is_none_or(|program| one.process.program == program));
+        let survivors = || self.live.iter().map(|candidate| candidate.process.pid).collect();
+        let ended =
+            ended.into_iter().map(|one| Ended { process: one.process, survivors: survivors() }).collect();
+
+        self.threads = 0;
+        let mut parents = vec![(Pid::from_raw(main.cast_signed()), None)];
+        while let Some((parent, of_parent)) = parents.pop() {
+            for pid in self.children(parent) {
+                // A process that was just forked still has its parent's name.
+                let Some(program) = program_of(pid) else { continue };
+                let is_worker = of_parent.as_ref() == Some(&program);
+                match self.live.iter_mut().find(|known| known.process.pid == pid) {
+                    Some(known) => (known.process.program, known.is_worker) = (program.clone(), is_worker),
+                    None => {
+                        let process = Server::open(pid).filter(Server::is_alive);
+                        self.live.extend(process.map(|process| Candidate { process, is_worker }));
+                    }
+                }
+                parents.push((pid, Some(program)));
+            }
+        }
+        ended
+    }
+
+    /// Keeps those of the `ended` candidates that may have been the server. `sockets` are those of a search just after they
+    /// ended, and `found` is the server that it found.
+    pub(super) fn sift(
+        &mut self,
+        ended: Vec<Ended>,
+        sockets: &[Socket],
+        port: Option<u16>,
+        found: Option<&Server>,
+    ) {
+        let on_port = || sockets.iter().filter(|socket| Some(socket.local.port()) == port);
+        // Nodes may have the same port on different addresses.
+        let is_anothers = |socket: &Socket| {
+            found.is_none() && on_port().any(|other| other.state == LISTENING && other.local == socket.local)
+        };
+        let mut closed = on_port().filter(|socket| socket.is_closed() && !is_anothers(socket));
+        let has_served =
+            self.clients.as_ref().is_some_and(|known| closed.any(|socket| !known.contains(&socket.remote)));
+        self.clients = Some(on_port().map(|socket| socket.remote).collect());
+
+        for Ended { mut process, survivors } in ended {
+            let is_beside_server = found.is_some_and(|server| survivors.contains(&server.pid));
+            let is_crash = matches!(process.end().cause, EndCause::Crash(_));
+            if !is_beside_server && (has_served || is_crash) {
+                self.suspects.push_back(process);
+            }
+        }
+        self.suspects.drain(..self.suspects.len().saturating_sub(SUSPECTS_KEPT));
+    }
+
+    /// Takes the ended candidates that were the server, and whose end `is_due` accepts.
+    pub(super) fn take_missed(
+        &mut self,
+        program: &str,
+        is_due: impl Fn(&ServerEnd) -> bool,
+    ) -> Vec<ServerEnd> {
+        let mut ends = Vec::new();
+        self.suspects.retain_mut(|suspect| {
+            let end = Some(suspect.end()).filter(|end| end.program == program && is_due(end));
+            let is_kept = end.is_none();
+            ends.extend(end);
+            is_kept
+        });
+        ends
+    }
+
+    /// Much cheaper than a list of all processes. Empty if the kernel was built without these files.
+    fn children(&mut self, parent: Pid) -> Vec<Pid> {
+        let mut lists = String::new();
+        for thread in fs::read_dir(format!("/proc/{parent}/task")).into_iter().flatten().flatten() {
+            self.threads += 1;
+            lists.extend(fs::read_to_string(thread.path().join("children")));
+        }
+        lists.split_whitespace().filter_map(|pid| pid.parse().ok()).map(Pid::from_raw).collect()
+    }
+}
