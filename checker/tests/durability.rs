@@ -226,6 +226,55 @@ fn the_check_agrees_with_a_search_for_an_order() {
     assert!(outcomes.iter().all(|count| *count > 300), "{outcomes:?}");
 }
 
+/// Each subset of a bank's writes is the state of n2, long after them. The oracle accepts a state that some order of the writes
+/// begins with, and takes one that their real order begins with for lag.
+#[test]
+fn a_late_read_that_lacks_an_account_is_a_violation_only_if_lag_cannot_explain_it() {
+    const ACCOUNTS: [&str; 3] = ["a", "b", "c"];
+    // The last write moves 5 from `a` to `b`.
+    let state = |applied: &[usize]| -> Value {
+        let moved = if applied.contains(&3) { [-5, 5, 0] } else { [0; 3] };
+        (0..3).map(|at| (ACCOUNTS[at], applied.contains(&at).then_some(100 + moved[at]))).collect()
+    };
+    let open =
+        |story: Story, account| story.ok(1, "n1", "open", &json!({"account": account, "balance": 100}));
+    let writes = ACCOUNTS.into_iter().fold(Story::default(), open).ok(2, "n1", "transfer", &transfer(5));
+    let current = state(&[0, 1, 2, 3]);
+
+    for promise in ["serializable", "snapshot-isolation", "strong-session-serializable", "conservation"] {
+        let outcome = |story: &Story| {
+            let mut options = Options::default();
+            options.promise = Some(promise.to_owned());
+            let evaluation = evaluate(&History::new(&story.events()).unwrap(), &options).unwrap();
+            assert!(evaluation.findings().all(|finding| finding.name() == "nil-balance"), "{evaluation:#?}");
+            evaluation.validity()
+        };
+
+        for applied in (0..4).powerset().filter(|applied| (0..3).any(|at| !applied.contains(&at))) {
+            let (label, old) = (format!("{promise}: {applied:?}"), state(&applied));
+            let has_order = !applied.contains(&3) || applied.starts_with(&[0, 1]);
+            let is_lag = applied.iter().copied().eq(0..applied.len());
+            // Without either of its accounts, the transfer leaves no trace.
+            if applied.contains(&3) && applied[0] >= 2 {
+                continue;
+            }
+            let late = writes.clone().ok(FINAL, "n2", "read", &old);
+
+            let repaired = outcome(&late.clone().ok(DEADLINE, "n2", "read", &current));
+            assert_eq!(repaired == Validity::Invalid, !has_order, "{label}");
+            assert!(!is_lag || repaired == Validity::Valid, "{label}");
+
+            let frozen = late.ok(DEADLINE, "n2", "read", &old);
+            let of_one_node = frozen.clone().ok(DEADLINE, "n1", "read", &current);
+            let expected = |is_lost| if is_lost { Validity::Invalid } else { Validity::Unknown };
+            assert_eq!(outcome(&frozen), expected(!is_lag), "{label}");
+            assert_eq!(outcome(&of_one_node), expected(!has_order), "{label}");
+            assert_eq!(frozen.outcome("bank", promise, true), "lost-write", "{label}");
+            assert_eq!(of_one_node.outcome("bank", promise, true), "diverged", "{label}");
+        }
+    }
+}
+
 #[test]
 fn only_a_model_without_real_time_needs_the_check() {
     for (model, promise, is_needed) in [

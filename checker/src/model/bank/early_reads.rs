@@ -10,6 +10,9 @@
 //! Lag does not explain a missing account if the other balances show only one half of a transfer, or if the read is
 //! settled: it is marked as final or late enough for the replicas to have converged, and no fault is active. The read
 //! is then left unchanged, and is reported as `nil-balance`.
+//!
+//! A consistency model without real time sets no limit on lag. There, a read without a mark is settled only if it shows a write
+//! that followed the missing opening, and no node ends with the account. The check `durability` of a run decides the rest.
 
 use std::cell::LazyCell;
 use std::collections::BTreeSet;
@@ -20,7 +23,7 @@ use super::opening::{Accounts, Opening};
 use crate::anomaly::STALE_READ;
 use crate::collections::collect_tree::CollectTree;
 use crate::collections::index_sort::IndexSort;
-use crate::convergence::final_reads::{QuietPeriods, SETTLE};
+use crate::convergence::final_reads::{QuietPeriods, SETTLE, last_of_each_reader};
 use crate::finding::facts::bank::BankFacts;
 use crate::finding::facts::order::Respects;
 use crate::finding::wording::clipped;
@@ -71,7 +74,26 @@ impl<'a, 'h> Subject<'a, 'h> {
         let quiet = LazyCell::new(|| QuietPeriods::new(self.events, SETTLE));
         let written_ns = self.last_write_ns();
         let early = self.operations.iter().filter_map(|read| self.early_read(read, written_ns));
-        early.filter(|early| !quiet.delay(&early.read, written_ns).is_settled).collect()
+        let last_reads = LazyCell::new(|| {
+            last_of_each_reader(reads(self.operations).filter(|read| read.start_ns() >= written_ns).collect())
+        });
+        let is_settled = |early: &EarlyRead<'_, '_>| {
+            quiet.delay(&early.read, written_ns).is_settled
+                && (self.respects == Respects::RealTime
+                    || early.read.is_marked_final()
+                    || self.bypasses_opening(early, &last_reads))
+        };
+        early.filter(|early| !is_settled(early)).collect()
+    }
+
+    /// Whether the read shows a write that followed an opening which all of `last_reads` lack. Every transfer follows all
+    /// openings.
+    fn bypasses_opening(&self, early: &EarlyRead<'_, '_>, last_reads: &[&Operation<'_>]) -> bool {
+        let shown = || self.accounts.openings().filter(|opening| has_all(&early.read, &[opening]));
+        early.missed.iter().any(|missed| {
+            (early.shows_transfer || shown().any(|later| missed.precedes(&later.operation)))
+                && !last_reads.iter().any(|read| has_all(read, &[missed]))
+        })
     }
 
     fn early_read(&self, read: &Operation<'h>, written_ns: u64) -> Option<EarlyRead<'a, 'h>> {

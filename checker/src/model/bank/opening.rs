@@ -34,7 +34,7 @@ impl<'h> Opening<'h> {
         Some(Self { operation: *operation, account, balance: argument.get("balance")?.as_i64()? })
     }
 
-    fn precedes(&self, later: &Operation<'_>) -> bool {
+    pub(super) fn precedes(&self, later: &Operation<'_>) -> bool {
         self.operation.outcome() == Outcome::Ok && self.operation.ret < Some(later.call)
     }
 }
