@@ -73,7 +73,8 @@ fn is_strong_read(event: &Event) -> bool {
 }
 
 impl StaleFinals {
-    /// With a `deadline`, it reads through every node, and repeats stale reads for that long. It repeats them once in any case.
+    /// With a `deadline`, it reads through every node, and repeats stale reads until then, the last time at the
+    /// deadline. Without one, it repeats them once.
     #[must_use]
     pub fn until(deadline: Option<Duration>) -> Self {
         Self { deadline, ..Self::default() }
@@ -118,7 +119,8 @@ impl StaleFinals {
             return own;
         }
 
-        let mut round = self.round.take().unwrap_or_else(|| Round::new(self.stale_reads(), SETTLES_WITHIN));
+        let first = self.deadline.map_or(SETTLES_WITHIN, |deadline| deadline.min(SETTLES_WITHIN));
+        let mut round = self.round.take().unwrap_or_else(|| Round::new(self.stale_reads(), first));
         let next = loop {
             if waited < round.after && !round.requests.is_empty() {
                 break Next::Wait(round.after - waited);
@@ -239,8 +241,9 @@ mod tests {
 
     #[test]
     fn stale_reads_are_repeated_until_they_are_current_or_the_deadline_has_passed() {
-        for (current_from, rounds) in [(16, &[15, 16][..]), (u64::MAX, &[15, 16, 17, 19, 20])] {
-            let reads = final_reads(2, Some(10), |key, node, time| {
+        let cases = [(10, 16, &[15, 16][..]), (10, u64::MAX, &[15, 16, 17, 19, 20]), (1, 14, &[11])];
+        for (deadline, current_from, rounds) in cases {
+            let reads = final_reads(2, Some(deadline), |key, node, time| {
                 json!(((key, node) != ("k1", 0) || time >= current_from).then_some(1))
             });
             let times: Vec<u64> =
