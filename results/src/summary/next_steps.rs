@@ -1,6 +1,9 @@
 //! The commands that follow from the verdict of a run.
 
+use std::collections::BTreeMap;
+
 use growler_checker::finding::Facts;
+use growler_checker::verdict::CheckResult;
 
 use super::data::Command;
 use super::diagnostic::Diagnostic;
@@ -14,7 +17,9 @@ pub(super) fn next(contents: &Contents<'_>, first: Option<&Diagnostic>, folder: 
     let (Some(test), Some(results)) = (&contents.test, &contents.results) else { return Vec::new() };
     let step = match results.verdict {
         Verdict::Violation => shrink(contents, first, folder).or_else(|| bug_report(test, results, folder)),
-        Verdict::Unknown => recheck(test, results, folder),
+        Verdict::Unknown => {
+            recheck(test, &results.checks, folder).or_else(|| bounded_lag(test, &results.checks))
+        }
         Verdict::Vacuous => longer_run(test, results),
         // The reasons of these verdicts already say what to do, if anything.
         Verdict::Pass | Verdict::Environment | Verdict::Interrupted | Verdict::Usage | Verdict::Internal => {
@@ -56,11 +61,25 @@ fn bug_report(test: &TestFile, results: &Results, folder: &str) -> Option<Comman
     })
 }
 
-/// Suggests `growler check` if a check was undecided: a run limits the time of its checks, and that command does not.
-fn recheck(test: &TestFile, results: &Results, folder: &str) -> Option<Command> {
-    let has_undecided_check = results.checks.values().any(|check| !check.unknown.is_empty());
-    let line = check_line(Some(test), folder).filter(|_| has_undecided_check)?;
+/// Suggests `growler check` if a check was cut short: a run limits the time of its checks, and that command does not.
+fn recheck(test: &TestFile, checks: &BTreeMap<String, CheckResult>, folder: &str) -> Option<Command> {
+    let mut reasons = checks.values().flat_map(|check| &check.unknown);
+    let was_cut_short = reasons.any(|why| why.contains("did not finish") || why.contains("interrupted"));
+    let line = check_line(Some(test), folder).filter(|_| was_cut_short)?;
     Some(Command { purpose: "check it without a time limit", line })
+}
+
+/// Suggests the same test with its default `--recovery` spelled out, if a replica still lagged at that deadline.
+fn bounded_lag(test: &TestFile, checks: &BTreeMap<String, CheckResult>) -> Option<Command> {
+    let is_lagging = checks.get("durability")?.unknown.iter().any(|why| why.contains("--recovery"));
+    if !is_lagging || test.window.is_some() || test.command.is_empty() {
+        return None;
+    }
+
+    let mut command = test.command.clone();
+    command.extend(["--recovery", test.options.get("recovery")?.as_str()?].map(str::to_owned));
+    let line = TestFile { command, ..test.clone() }.command_line();
+    Some(Command { purpose: "make a longer lag a violation", line })
 }
 
 /// Suggests the same test with a longer `--time` if this run did too little. `None` if more time would not help, because
@@ -103,6 +122,31 @@ fn without_time(arguments: &[String]) -> Vec<String> {
 
 #[cfg(test)]
 mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_check_that_was_cut_short_is_repeated_and_lag_gets_a_deadline() {
+        let test = TestFile {
+            command: vec!["test".to_owned()],
+            options: serde_json::Map::from_iter([("recovery".to_owned(), "10s".into())]),
+            ..TestFile::default()
+        };
+        for (why, expected) in [
+            ("it did not finish within 10.0 s, the time limit for this run", Some("growler check run")),
+            (
+                "it may still be lagging; set --recovery to the longest lag",
+                Some("growler test --recovery 10s"),
+            ),
+            ("a fault was still active", None),
+        ] {
+            let result = CheckResult { unknown: vec![why.to_owned()], ..CheckResult::valid() };
+            let checks = BTreeMap::from([("durability".to_owned(), result)]);
+            let steps = [recheck(&test, &checks, "run"), bounded_lag(&test, &checks)];
+            let lines = Vec::from_iter(steps.into_iter().flatten().map(|step| step.line));
+            assert_eq!(lines, Vec::from_iter(expected));
+        }
+    }
+
     #[test]
     fn a_longer_run_can_reach_min_ok() {
         assert_eq!(super::longer_time(5, 747, 5_000), 55);
