@@ -76,7 +76,7 @@ pub(crate) struct CleanCommand {
 impl CleanCommand {
     pub(crate) fn run(self) -> Result<Verdict, CommandError> {
         if let Some(path) = &self.cluster {
-            let file = Arc::new(ClusterFile::read(path, &self.var).usage()?);
+            let file = Arc::new(ClusterFile::read_without_tear_down(path, &self.var).usage()?);
             let runtime = tokio::runtime::Runtime::new().environment()?;
             let report = runtime.block_on(OwnCluster::mend(&file)).environment()?;
             report.healed.iter().for_each(|line| super::print(line));

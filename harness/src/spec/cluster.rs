@@ -279,17 +279,36 @@ impl ClusterFile {
     /// Reads and validates a cluster file, with these values of `--var`. Given a compose file instead, it prints a draft of a
     /// cluster file for it, and fails.
     pub(crate) fn read(path: &Path, vars: &[(String, String)]) -> anyhow::Result<Self> {
+        Self::parse(path, &Self::read_text(path)?, vars)
+    }
+
+    /// Reads the file as if it had no `tear-down`, for a command that only heals.
+    pub(crate) fn read_without_tear_down(path: &Path, vars: &[(String, String)]) -> anyhow::Result<Self> {
+        let text = Text { name: path.display().to_string(), text: &Self::read_text(path)? };
+        let written = Written { tear_down: None, ..toml_file::read(&text.name, text.text)? };
+        Self::validate(path, text, written, vars)
+    }
+
+    fn read_text(path: &Path) -> anyhow::Result<String> {
         if starter::is_compose_file(path) && path.is_file() {
             return Err(starter::print_draft(path));
         }
         let option = || format!("--cluster {}", path.display());
-        let text = decode_text(std::fs::read(path).with_context(option)?).with_context(option)?;
-        Self::parse(path, &text, vars)
+        decode_text(std::fs::read(path).with_context(option)?).with_context(option)
     }
 
     fn parse(path: &Path, text: &str, vars: &[(String, String)]) -> anyhow::Result<Self> {
         let text = Text { name: path.display().to_string(), text };
-        let written: Written = toml_file::read(&text.name, text.text)?;
+        let written = toml_file::read(&text.name, text.text)?;
+        Self::validate(path, text, written, vars)
+    }
+
+    fn validate(
+        path: &Path,
+        text: Text<'_>,
+        written: Written,
+        vars: &[(String, String)],
+    ) -> anyhow::Result<Self> {
         let names: Vec<String> = written.nodes.keys().map(|name| name.get_ref().clone()).collect();
         if names.is_empty() {
             bail!("{}: no [nodes.NAME] section: a cluster needs at least one node", text.name);

@@ -231,6 +231,7 @@ fn a_failed_after_start_ends_the_run() {
 fn tear_down_without_exists_is_refused_before_set_up() {
     let cluster = Cluster::new("", "set-up = 'touch begun'\ntear-down = 'touch done'");
     assert!(cluster.test(254, "--faults none").contains("`tear-down` needs `exists`"));
+    assert!(cluster.growler(0, "clean --cluster c.toml").contains("0 faults healed"));
     assert!(!cluster.path("begun").exists() && !cluster.path("done").exists());
 }
 
