@@ -167,7 +167,6 @@ impl ServerWatch {
     /// Returns the crashes, and possible ones, that no poll has returned. Call it just before the node is stopped. Afterwards a
     /// crash could not be told from the server's reaction to the stop.
     pub fn take_crashes(&mut self) -> Vec<ServerEnd> {
-        self.searched = None;
         // Growler may have sent a signal itself, as at a crash point.
         self.look(|end| end.cause.is_own_failure() || end.cause == EndCause::Unknown)
     }
@@ -175,23 +174,14 @@ impl ServerWatch {
     /// Returns the ends of the servers that have a successor, and of those that `is_urgent` accepts.
     fn look(&mut self, is_urgent: impl Fn(&ServerEnd) -> bool) -> Vec<ServerEnd> {
         let Some(main) = self.main else { return Vec::new() };
-        match &self.state {
+        match &mut self.state {
             State::Unsupervised => return Vec::new(),
             State::Running(server) if server.is_alive() => return Vec::new(),
-            State::Running(_) | State::Ended(_) | State::Searching => (),
+            State::Running(server) => server.ended = Some(Instant::now()),
+            State::Ended(_) | State::Searching => (),
         }
 
-        let ended = self.candidates.follow(main, self.program.as_deref());
-        if ended.is_empty() && self.searched.is_some_and(|time| time.elapsed() < Self::INTERVAL) {
-            return Vec::new();
-        }
-
-        let sockets = tcp_sockets(main);
-        let listener = find_listener(main, self.port, &sockets);
-        let found = listener.and_then(|pid| Server::open(Pid::from_raw(pid.cast_signed())));
-        self.searched = Some(Instant::now());
-        self.candidates.sift(ended, &sockets, self.port, found.as_ref());
-
+        let found = self.search(main);
         let is_due = |end: &ServerEnd| found.is_some() || is_urgent(end);
         let mut ends = Vec::new();
         if let State::Running(mut server) | State::Ended(mut server) = std::mem::take(&mut self.state) {
@@ -200,7 +190,7 @@ impl ServerWatch {
                 _ => self.state = State::Ended(server),
             }
         }
-        let is_supervised = listener != Some(main);
+        let is_supervised = found.as_ref().is_none_or(|server| server.pid.as_raw().cast_unsigned() != main);
         let program = found.as_ref().map(|server| &server.program).or(self.program.as_ref());
         if let Some(program) = program.filter(|_| is_supervised) {
             ends.extend(self.candidates.take_missed(program, is_due));
@@ -213,20 +203,36 @@ impl ServerWatch {
         }
         ends
     }
+
+    /// Follows the candidates, and searches for the server if one of them has ended or the last search is old.
+    fn search(&mut self, main: u32) -> Option<Server> {
+        let ended = self.candidates.follow(main, self.program.as_deref());
+        if ended.is_empty() && self.searched.is_some_and(|time| time.elapsed() < Self::INTERVAL) {
+            return None;
+        }
+
+        let sockets = tcp_sockets(main);
+        let listener = find_listener(main, self.port, &sockets, self.candidates.pids());
+        let found = listener.and_then(|pid| Server::open(Pid::from_raw(pid.cast_signed())));
+        self.searched = Some(Instant::now());
+        self.candidates.sift(ended, &sockets, self.port, found.as_ref());
+        found
+    }
 }
 
 /// The process that listens on `port`, among `main` and its descendants. Workers may share their parent's socket, so a parent
 /// comes before its children. Without a port, any that has a connection will do, which rules out an idle sshd or exporter.
 #[must_use]
 pub fn find_server(main: u32, port: Option<u16>) -> Option<u32> {
-    find_listener(main, port, &tcp_sockets(main))
+    find_listener(main, port, &tcp_sockets(main), Vec::new())
 }
 
 fn tcp_sockets(main: u32) -> Vec<Socket> {
     ["tcp", "tcp6"].into_iter().flat_map(|name| read_table(main, name)).collect()
 }
 
-fn find_listener(main: u32, port: Option<u16>, sockets: &[Socket]) -> Option<u32> {
+/// `descendants` are those of `main`, if they are known. Listing them takes so long on a busy machine that a server may end.
+fn find_listener(main: u32, port: Option<u16>, sockets: &[Socket], mut descendants: Vec<Pid>) -> Option<u32> {
     let is_wanted = |listener: &&Socket| match port {
         Some(port) => listener.local.port() == port,
         None => sockets.iter().any(|socket| socket.is_connected_to(listener)),
@@ -246,8 +252,11 @@ fn find_listener(main: u32, port: Option<u16>, sockets: &[Socket]) -> Option<u32
         return Some(main);
     }
 
-    let descendants = descendants_among(all_processes(), &[Pid::from_raw(main.cast_signed())]);
-    descendants.iter().map(|stat| stat.pid.as_raw().cast_unsigned()).find(listens)
+    if descendants.is_empty() {
+        let listed = descendants_among(all_processes(), &[Pid::from_raw(main.cast_signed())]);
+        descendants.extend(listed.iter().map(|stat| stat.pid));
+    }
+    descendants.iter().map(|pid| pid.as_raw().cast_unsigned()).find(listens)
 }
 
 #[cfg(test)]

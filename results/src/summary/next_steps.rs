@@ -149,7 +149,7 @@ mod tests {
 
     #[test]
     fn a_longer_run_can_reach_min_ok() {
-        assert_eq!(super::longer_time(5, 747, 5_000), 55);
-        assert_eq!(super::longer_time(5, 747, 500), 15);
+        assert_eq!(longer_time(5, 747, 5_000), 55);
+        assert_eq!(longer_time(5, 747, 500), 15);
     }
 }

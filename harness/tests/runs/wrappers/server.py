@@ -33,7 +33,9 @@ class Handler(BaseHTTPRequestHandler):
 
         request = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
         status, body = execute(tables, self.headers["X-Amz-Target"].split(".")[-1], request)
-        state.write_text(json.dumps(tables))
+        # A kill must not leave half a file.
+        Path("next.json").write_text(json.dumps(tables))
+        os.replace("next.json", state)
         self.send_response(status)
         self.end_headers()
         self.wfile.write(json.dumps(body).encode())

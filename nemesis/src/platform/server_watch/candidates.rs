@@ -8,6 +8,7 @@
 use std::collections::{BTreeSet, VecDeque};
 use std::fs;
 use std::net::SocketAddr;
+use std::time::Instant;
 
 use nix::unistd::Pid;
 
@@ -36,8 +37,9 @@ pub(super) struct Candidates {
     live: Vec<Candidate>,
     /// The ended ones that were the server, if they ran its program.
     suspects: VecDeque<Server>,
-    /// The remote addresses of the port's connections at the last search. None before the first.
-    clients: Option<BTreeSet<SocketAddr>>,
+    /// The remote addresses of the port's connections at the last two searches. Only the older ones are surely not a live
+    /// candidate's, since a server that is ending escapes a search, while its connections do not.
+    clients: Option<[BTreeSet<SocketAddr>; 2]>,
     /// How many threads the last look had to ask for their children.
     pub(super) threads: u32,
 }
@@ -48,9 +50,9 @@ impl Candidates {
     pub(super) fn follow(&mut self, main: u32, program: Option<&str>) -> Vec<Ended> {
         let mut ended: Vec<_> = self.live.extract_if(.., |candidate| !candidate.process.is_alive()).collect();
         ended.retain(|one| !one.is_worker && program.is_none_or(|program| one.process.program == program));
-        let survivors = || self.live.iter().map(|candidate| candidate.process.pid).collect();
+        ended.iter_mut().for_each(|one| one.process.ended = Some(Instant::now()));
         let ended =
-            ended.into_iter().map(|one| Ended { process: one.process, survivors: survivors() }).collect();
+            ended.into_iter().map(|one| Ended { process: one.process, survivors: self.pids() }).collect();
 
         self.threads = 0;
         let mut parents = vec![(Pid::from_raw(main.cast_signed()), None)];
@@ -72,6 +74,11 @@ impl Candidates {
         ended
     }
 
+    /// The live candidates, with parents before their children.
+    pub(super) fn pids(&self) -> Vec<Pid> {
+        self.live.iter().map(|candidate| candidate.process.pid).collect()
+    }
+
     /// Keeps those of the `ended` candidates that may have been the server. `sockets` are those of a search just after they
     /// ended, and `found` is the server that it found.
     pub(super) fn sift(
@@ -86,10 +93,11 @@ impl Candidates {
         let is_anothers = |socket: &Socket| {
             found.is_none() && on_port().any(|other| other.state == LISTENING && other.local == socket.local)
         };
-        let mut closed = on_port().filter(|socket| socket.is_closed() && !is_anothers(socket));
-        let has_served =
-            self.clients.as_ref().is_some_and(|known| closed.any(|socket| !known.contains(&socket.remote)));
-        self.clients = Some(on_port().map(|socket| socket.remote).collect());
+        let clients: BTreeSet<_> = on_port().map(|socket| socket.remote).collect();
+        let [older, newer] = self.clients.take().unwrap_or_else(|| [clients.clone(), clients.clone()]);
+        let has_served = on_port()
+            .any(|socket| socket.is_closed() && !older.contains(&socket.remote) && !is_anothers(socket));
+        self.clients = Some([if ended.is_empty() { newer } else { clients.clone() }, clients]);
 
         for Ended { mut process, survivors } in ended {
             let is_beside_server = found.is_some_and(|server| survivors.contains(&server.pid));
