@@ -36,6 +36,11 @@ pub fn read_table(directory: &Path, name: &str) -> Vec<TcpNetEntry> {
     sockets
 }
 
+/// Whether one side has closed the connection. The kernel keeps it for a while, also after its process has ended.
+pub(crate) fn is_closed(socket: &TcpNetEntry) -> bool {
+    !matches!(socket.state, TcpState::Established | TcpState::SynRecv | TcpState::Listen)
+}
+
 /// By address, since a connection has no inode until it is accepted.
 pub(crate) fn is_connected_to(socket: &TcpNetEntry, listener: &TcpNetEntry) -> bool {
     let (local, bound) = (socket.local_address, listener.local_address);

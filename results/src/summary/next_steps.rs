@@ -58,7 +58,9 @@ fn bug_report(test: &TestFile, results: &Results, folder: &str) -> Option<Comman
 
 /// Suggests `growler check` if a check was undecided: a run limits the time of its checks, and that command does not.
 fn recheck(test: &TestFile, results: &Results, folder: &str) -> Option<Command> {
-    let has_undecided_check = results.checks.values().any(|check| check.why_undecided().next().is_some());
+    // `durability` needs no search. It is undecided if a replica may still be lagging, which only another run can settle.
+    let mut searches = results.checks.iter().filter(|(name, _)| *name != "durability");
+    let has_undecided_check = searches.any(|(_, check)| check.why_undecided().next().is_some());
     let line = check_line(Some(test), folder).filter(|_| has_undecided_check)?;
     Some(Command { purpose: "check it without a time limit", line })
 }
