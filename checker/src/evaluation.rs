@@ -34,7 +34,6 @@ pub use vacuity::Vacuity;
 use crate::accounting::final_coverage::FinalCoverage;
 use crate::accounting::{account, impossible_values};
 use crate::anomaly::admits;
-use crate::collections::collect_tree::CollectTree;
 use crate::finding::{Finding, Note, Verification};
 use crate::history::History;
 use crate::initial::Begun;
@@ -43,7 +42,7 @@ use crate::verdict::cases::Cases;
 use crate::verdict::features::FeatureSupport;
 use crate::verdict::interim::Interim;
 use crate::verdict::summands::Summands;
-use crate::verdict::{Budget, Check, CheckResult, Report, Validity};
+use crate::verdict::{Budget, Check, Report, Validity};
 
 /// A repeated check of a part of the history gets at most this multiple of the step budget for shrinking one proof.
 const RECHECK_FACTOR: u64 = 10;
@@ -88,12 +87,6 @@ impl Evaluation {
     pub fn findings(&self) -> impl Iterator<Item = &Finding> {
         let all = self.reports.values().flat_map(|report| &report.findings);
         all.filter(|finding| finding.verification != Verification::Refuted)
-    }
-
-    /// Each check's result in its public form, by the check's name.
-    #[must_use]
-    pub fn checks(&self) -> BTreeMap<String, CheckResult> {
-        self.reports.iter().map(|(name, report)| (name.clone(), report.view())).collect_tree()
     }
 
     /// Stores the report of a check that ran elsewhere, and labels its findings with its name.

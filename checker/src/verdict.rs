@@ -3,7 +3,6 @@
 //! A check is a pure function of a history and a budget ([`Check`]). Its [`Report`] is valid, invalid or unknown. An
 //! invalid one carries findings: each has a name, the operations that prove it, and an explanation.
 
-mod annotations;
 pub mod cases;
 pub mod collector;
 mod facets;
@@ -17,9 +16,6 @@ pub mod stats;
 pub mod status;
 pub(crate) mod summands;
 
-use std::collections::BTreeMap;
-
-pub use annotations::NOT_TESTED;
 pub use facets::{Facets, Share};
 use interim::Interim;
 pub use reach::Reach;
@@ -63,46 +59,6 @@ impl<'de> Deserialize<'de> for Validity {
                 Err(serde::de::Error::custom(format!("expected true, false or \"unknown\", got {other}")))
             }
         }
-    }
-}
-
-/// The result of one check.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
-pub struct CheckResult {
-    /// Whether the history satisfies the guarantee that the check tests.
-    pub valid: Validity,
-    /// The violations that the check found, in a deterministic order. If there are many, only some are listed, and `stats` has
-    /// the totals.
-    pub anomalies: Vec<Anomaly>,
-    /// What the check could not decide, and why, such as an exhausted budget. Always present if `valid` is `"unknown"`, and
-    /// possible beside violations too. Absent if everything was decided.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub unknown: Vec<String>,
-    /// Statistics by name, such as the numbers of keys, operations and search steps, and the check's notes. It holds no timings.
-    pub stats: BTreeMap<String, Value>,
-    /// The result for each kind of observation: reads, conditions and old images. Absent unless the check tests single registers.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub facets: Option<Facets>,
-    /// For each object that is not linearizable, how much of its history can be linearized. Absent if there is no such object,
-    /// and for other checks than linearizability.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub reach: Vec<Reach>,
-}
-
-impl CheckResult {
-    /// A valid result without anomalies or statistics.
-    #[must_use]
-    pub fn valid() -> Self {
-        let (anomalies, unknown) = (Vec::new(), Vec::new());
-        let (stats, reach) = (BTreeMap::new(), Vec::new());
-        Self { valid: Validity::Valid, anomalies, unknown, stats, facets: None, reach }
-    }
-
-    /// The result of a check that could not decide anything, with the reason.
-    #[must_use]
-    pub fn undecided(why: impl Into<String>) -> Self {
-        Self { valid: Validity::Unknown, unknown: vec![why.into()], ..Self::valid() }
     }
 }
 

@@ -37,7 +37,7 @@ fn run(out: &std::path::Path, element: &str) -> RunFolder {
     let mut options = Options::default();
     options.model = Some("api".to_owned());
     let evaluation = evaluate(&History::new(&events).unwrap(), &options).unwrap();
-    let mut results = results_of(&checked(evaluation.checks()));
+    let mut results = results_of(&checked(evaluation.reports.clone()));
     results.findings = evaluation.findings().cloned().collect();
     fs::write(out.join("history.jsonl"), lines.join("\n") + "\n").unwrap();
     let run = RunFolder::open(out).unwrap();

@@ -441,7 +441,7 @@ fn a_global_table_in_batches_has_the_figures_and_findings_of_the_whole() {
     let options = Options::default();
     let whole = evaluate(&History::new(&events).unwrap(), &options).unwrap();
     assert_eq!(whole.validity(), Validity::Invalid);
-    assert_eq!(whole.checks()["global-table"].stats["lag"].as_array().map(Vec::len), Some(2));
+    assert_eq!(whole.reports["global-table"].stats["lag"].as_array().map(Vec::len), Some(2));
     let divided = evaluate_long(&read(&lines(&events), None, 1, AMPLE).unwrap(), &options);
     assert_eq!(difference(&comparable(whole, &events), &comparable(divided, &events)), None);
 }

@@ -20,10 +20,10 @@ fn page(events: Vec<Event>, terms: [&str; 2], kind: &str, edit: impl Fn(&mut Ano
         let mut report = check.check(&history, &Budget::default(), &Interim::default());
         diagnose_findings(&history, &mut report.findings);
         report.explain(&history);
-        let mut result = report.view();
-        kinds.extend(result.anomalies.iter().map(|found| found.kind.clone()));
-        result.anomalies = vec![result.anomalies.iter().find(|found| found.kind == kind)?.clone()];
-        edit(&mut result.anomalies[0]);
+        let mut result = without_facts(report);
+        kinds.extend(result.findings.iter().map(|found| found.anomaly.kind.clone()));
+        result.findings = vec![result.findings.iter().find(|found| found.anomaly.kind == kind)?.clone()];
+        edit(&mut result.findings[0].anomaly);
         Some((check.name().to_owned(), result))
     });
     assert!(check.is_some(), "no {kind} among {kinds:?}");
@@ -162,7 +162,7 @@ fn an_assumed_order_of_writes_is_not_stated_as_a_fact() {
 fn of_several_repeated_elements_that_of_the_named_writer_is_marked() {
     let history = serial(&json!([[["append", "a", 1]], [["append", "a", 2]], [["r", "a", [1, 1, 2, 2]]]]));
     let page = page(history.events(), LISTS, "double-apply", |found| {
-        (found.kind, found.context) = ("token-applied-twice".to_owned(), vec![2]);
+        (found.anomaly.kind, found.context) = ("token-applied-twice".to_owned(), vec![2]);
     });
     assert_says(&figure(&page, "cycle").unwrap(), &["was applied twice", "a has 2 at positions 3 and 4"]);
 }

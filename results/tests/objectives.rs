@@ -1,7 +1,7 @@
 //! Figures agree with a naive computation, and objectives decide only what a run can show.
 
 use growler_checker::history::{Event, EventType, Number, Process, pair};
-use growler_checker::verdict::CheckResult;
+use growler_checker::verdict::Report;
 use growler_plan::Plan;
 use growler_results::judge::Checked;
 use growler_results::objective::{Assessment, Objective, Status};
@@ -255,7 +255,7 @@ fn a_starved_harness_decides_nothing_and_a_real_violation_wins() {
     assert_eq!(delayed("p99<3ms", json!({"p99": 3 * MS / 2})), Verdict::Pass);
 
     let test = test_file(&json!({"delays_ns": {"p90": 11 * MS}}), &json!([]));
-    let invalid = CheckResult { valid: growler_checker::verdict::Validity::Invalid, ..CheckResult::valid() };
+    let invalid = Report { valid: growler_checker::verdict::Validity::Invalid, ..Report::valid() };
     let wrong = checked([("linearizable".to_owned(), invalid)]);
     assert_eq!(judged("p99<1s", &reads(1000), &test, wrong, RunEnd::default()).verdict, Verdict::Violation);
 }

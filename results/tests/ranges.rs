@@ -7,7 +7,7 @@ use growler_checker::invariants::bank::Bank;
 use growler_checker::invariants::transfers::Transfers;
 use growler_checker::promise::checks_for;
 use growler_checker::verdict::interim::Interim;
-use growler_checker::verdict::{Anomaly, Budget, Check, CheckResult, Validity};
+use growler_checker::verdict::{Anomaly, Budget, Check};
 use growler_checker::{Options, evaluate};
 use growler_results::judge::Checked;
 use growler_results::verdict::Results;
@@ -16,7 +16,7 @@ use rand::{RngExt, SeedableRng};
 use serde_json::{Value, json};
 
 use crate::support::stored;
-use crate::support::verdicts::{checked, results_of};
+use crate::support::verdicts::{invalid, without_facts, checked, results_of};
 /// The text of each diagram on the page about these results.
 fn diagrams(events: &[Event], judgement: &Checked) -> Vec<String> {
     diagrams_of(events, &results_of(judgement))
@@ -37,7 +37,7 @@ fn judged(events: &[Event], checks: &[Box<dyn Check>]) -> Checked {
     let checks = checks.iter().map(|check| {
         let mut report = check.check(&history, &Budget::default(), &Interim::default());
         report.explain(&history);
-        (check.name().to_owned(), report)
+        (check.name().to_owned(), without_facts(report))
     });
     checked(checks)
 }
@@ -196,7 +196,7 @@ fn a_lost_remove_marks_only_its_own_element() {
     let history = write(write(added([1, 2]), "remove", 1), "remove", 2).read(1, json!([1, 2]));
     let events = history.events();
     let lost = Anomaly { key: events[0].key.clone(), ..Anomaly::claim("lost-write", &[6, 8]) };
-    let result = CheckResult { valid: Validity::Invalid, anomalies: vec![lost], ..CheckResult::valid() };
+    let result = invalid(vec![lost]);
     let judgement = checked([("convergence".to_owned(), result)]);
     let shown = diagrams(&events, &judgement).concat();
     assert!(shown.contains("element 2 of k, although it was removed"), "{shown}");
@@ -287,7 +287,7 @@ fn accuse(check: &str, indexes: &[u64]) -> Checked {
         serde_json::from_value::<Anomaly>(fields).unwrap()
     };
     let anomalies = indexes.iter().enumerate().map(anomaly).collect();
-    let result = CheckResult { valid: Validity::Invalid, anomalies, ..CheckResult::valid() };
+    let result = invalid(anomalies);
     checked([(check.to_owned(), result)])
 }
 
@@ -342,7 +342,7 @@ fn a_diagram_draws_the_stored_bounds() {
     assert_eq!(*range, json!({"least": 5, "most": 5}));
     range["most"] = 6.into();
 
-    let mut results = results_of(&checked(evaluation.checks()));
+    let mut results = results_of(&checked(evaluation.reports.clone()));
     results.findings = vec![serde_json::from_value(stored).unwrap()];
     assert!(diagrams_of(&events, &results).concat().contains("Possible 5 to 6"));
 }

@@ -48,9 +48,9 @@ fn edited(model: &str, kind: &str, ops: &[Value], edit: impl Fn(&mut Anomaly)) -
         let mut report = check.check(&history, &Budget::default(), &Interim::default());
         diagnose_findings(&history, &mut report.findings);
         report.explain(&history);
-        let mut result = report.view();
-        result.anomalies = vec![result.anomalies.iter().find(|one| one.kind == kind)?.clone()];
-        edit(&mut result.anomalies[0]);
+        let mut result = without_facts(report);
+        result.findings = vec![result.findings.iter().find(|one| one.name() == kind)?.clone()];
+        edit(&mut result.findings[0].anomaly);
         Some((check.name().to_owned(), result))
     });
     let checks = [found.unwrap_or_else(|| panic!("no check found {kind}"))];

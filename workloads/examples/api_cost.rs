@@ -141,7 +141,7 @@ async fn main() -> Result<(), Box<dyn Error>> {
         println!("{} ({}): {}", finding.name(), finding.count, finding.anomaly.explanation);
     }
     evaluation.notes().for_each(|note| println!("{note}"));
-    evaluation.checks().values().flat_map(|check| &check.unknown).for_each(|why| println!("unknown: {why}"));
+    evaluation.reports.values().flat_map(|check| &check.unknown).for_each(|why| println!("unknown: {why}"));
     let count = u32::try_from(history.operations().len())?;
     let [online, offline, served] = [online, offline, served].map(|time| time / count);
     println!(

@@ -46,7 +46,8 @@ pub enum NoteKind {
 
 impl NoteKind {
     /// The prefix that a note of this kind is displayed with, such as `not tested: `. Empty for some kinds.
-    pub(crate) const fn label(self) -> &'static str {
+    #[must_use]
+    pub const fn label(self) -> &'static str {
         match self {
             Self::BlindSpot => "blind spot: ",
             Self::NotTested | Self::PartialSweep | Self::MissingRaces => "not tested: ",

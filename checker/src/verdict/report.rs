@@ -1,12 +1,12 @@
-//! The result of a check as data, without explanations in prose, and its conversion to [`CheckResult`].
+//! The result of a check as data, without explanations in prose.
 
 use std::collections::BTreeMap;
 
 use serde_json::Value;
 
-use super::{CheckResult, Facets, Reach, Validity};
+use super::{Facets, Reach, Validity};
 use crate::finding::class::{LAG_OR_LOSS, is_lag, unproven_loss};
-use crate::finding::{Facts, Finding, Narrator, Note};
+use crate::finding::{Finding, Narrator, Note};
 use crate::history::History;
 
 /// The result of one check, as data.
@@ -88,53 +88,6 @@ impl Report {
         if !self.findings.is_empty() {
             let text = Narrator::new(history.operations());
             self.findings.iter_mut().for_each(|finding| finding.explain(&text));
-        }
-    }
-
-    /// Converts the report to the form that `results.json` has under `checks`: the listed findings become anomalies, and notes
-    /// and general names go into `stats`. Adds a reason under `unknown` if a stale read may instead be a lost write.
-    #[must_use]
-    pub fn view(&self) -> CheckResult {
-        let mut result = CheckResult {
-            valid: self.valid,
-            anomalies: self.findings.iter().map(|finding| finding.anomaly.clone()).collect(),
-            unknown: self.why_undecided().map(str::to_owned).collect(),
-            stats: self.stats.clone(),
-            facets: self.facets,
-            reach: self.reach.clone(),
-        };
-        result.annotate(&self.findings, &self.notes, self.unchecked.as_deref());
-        result
-    }
-}
-
-/// Converts a result from a user's own check, or from an earlier release. Its findings have no structured facts, and its
-/// annotations move from `stats` to their own fields.
-impl From<CheckResult> for Report {
-    fn from(mut result: CheckResult) -> Self {
-        let general: Vec<Vec<String>> = (0..result.anomalies.len())
-            .map(|at| result.names(at).skip(1).map(str::to_owned).collect())
-            .collect();
-        let notes = result.warnings().map(Note::remark).collect();
-        let unchecked = result.unchecked().map(str::to_owned);
-        result.remove_annotations();
-        let CheckResult { valid, anomalies, unknown, stats, facets, reach } = result;
-        let findings = anomalies.into_iter().zip(general).map(|(anomaly, general_names)| Finding {
-            general_names,
-            ..Finding::of(anomaly, Facts::Unstated)
-        });
-        Self {
-            valid,
-            findings: findings.collect(),
-            unlisted: Vec::new(),
-            undiagnosed: BTreeMap::new(),
-            unknown,
-            notes,
-            unchecked,
-            stats,
-            facets,
-            reach,
-            usage: None,
         }
     }
 }

@@ -24,7 +24,7 @@ use growler_checker::linearizability::HistoryError;
 use growler_checker::model::InferError;
 use growler_checker::model::descriptor::ModelKind;
 use growler_checker::transactions::Isolation;
-use growler_checker::verdict::{Check, CheckResult, Validity};
+use growler_checker::verdict::{Check, Report, Validity};
 use growler_checker::{Evaluation, Options, dynamodb};
 use growler_results::app::AppFolder;
 use growler_results::files::directory::ResultDirectory;
@@ -236,7 +236,7 @@ impl CheckCommand {
     /// An undecided result for a history that could not be read to its end.
     fn unread(&self, run: Option<&RecordedRun>, why: &str) -> Checked {
         let mut evaluation = Evaluation::default();
-        evaluation.reports.insert("reading".to_owned(), CheckResult::undecided(why).into());
+        evaluation.reports.insert("reading".to_owned(), Report::undecided(why));
         // Record the reason separately too, because the verdict of a run without operations does not show its checks.
         let unfinished =
             run.map(|_| Reason::new(Verdict::Unknown, format!("the history was not read to its end: {why}")));

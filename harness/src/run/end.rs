@@ -246,8 +246,9 @@ impl Ending {
 
         progress.phase("sensitivity", "");
         let loaded = self.loaded;
-        let checks = checked.evaluation.checks().into_iter();
-        let found = checks.map(|(name, check)| (name, check.anomalies)).collect_tree();
+        let checks = checked.evaluation.reports.iter();
+        let anomalies = |check: &Report| check.findings.iter().map(|finding| finding.anomaly.clone()).collect();
+        let found = checks.map(|(name, check)| (name.clone(), anomalies(check))).collect_tree();
         let seed = spec.seeds.stream("sensitivity");
         let long_lags = self.load.long_lags.clone();
         let step = move || sensitivity::measure_loaded(&plan(), loaded, found, long_lags, seed, until);

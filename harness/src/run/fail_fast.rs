@@ -21,7 +21,7 @@ use std::time::Duration;
 use growler_checker::checks_for;
 use growler_checker::evaluation::batches::growing::{Growing, Subject};
 use growler_checker::history::{Event, Key};
-use growler_checker::verdict::{Check, CheckResult, Validity};
+use growler_checker::verdict::{Check, Report, Validity};
 use growler_nemesis::fault::properties::Property;
 use parking_lot::Mutex;
 use tokio::sync::{oneshot, watch};
@@ -273,18 +273,18 @@ impl AlarmSignal {
 /// Returns `None` also if a check could not decide, or if the alarm's event was never written to the history.
 pub(crate) fn contradiction(
     alarm: &Alarm,
-    checks: &BTreeMap<String, CheckResult>,
+    checks: &BTreeMap<String, Report>,
     events: usize,
 ) -> Option<String> {
-    let is_of_key = |result: &CheckResult| result.anomalies.iter().any(|anomaly| anomaly.key == alarm.key);
+    let is_of_key = |result: &Report| result.findings.iter().any(|finding| finding.anomaly.key == alarm.key);
     let stands = match &alarm.kind {
         None => {
             let result = checks.get(LINEARIZABLE)?;
-            result.valid == Validity::Invalid && is_of_key(result) || !result.unknown.is_empty()
+            result.valid == Validity::Invalid && is_of_key(result) || result.why_undecided().next().is_some()
         }
         // The final checks may report it under another name or key.
         Some(_) => {
-            checks.values().any(|result| result.valid == Validity::Invalid || !result.unknown.is_empty())
+            checks.values().any(|result| result.valid == Validity::Invalid || result.why_undecided().next().is_some())
         }
     };
     let lost = usize::try_from(alarm.index).is_ok_and(|index| index >= events);
@@ -318,10 +318,10 @@ mod tests {
         Watcher::start(Watching::new(subject, vec![Box::new(Linearizable::cas_register())])).unwrap()
     }
 
-    fn checked(events: &[Event]) -> BTreeMap<String, CheckResult> {
+    fn checked(events: &[Event]) -> BTreeMap<String, Report> {
         let history = History::new(events).unwrap();
         let report = Linearizable::cas_register().check(&history, &Budget::default(), &Interim::default());
-        BTreeMap::from([(LINEARIZABLE.to_owned(), report.view())])
+        BTreeMap::from([(LINEARIZABLE.to_owned(), report)])
     }
 
     #[tokio::test]
@@ -356,7 +356,7 @@ mod tests {
         let why = contradiction(&alarm("b", 7), &checks, events.len()).unwrap();
         assert!(why.contains("key b") && why.contains("a bug in growler"), "{why}");
         assert_eq!(contradiction(&alarm("b", 8), &checks, events.len()), None, "it was never written");
-        let undecided = CheckResult::undecided("it took too long");
+        let undecided = Report::undecided("it took too long");
         let undecided = BTreeMap::from([(LINEARIZABLE.to_owned(), undecided)]);
         assert_eq!(contradiction(&alarm("a", 5), &undecided, events.len()), None);
     }

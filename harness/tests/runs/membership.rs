@@ -153,8 +153,8 @@ fn each_defect_of_a_placement_is_found_and_a_sound_one_passes() {
         let cell = json!({"replication_factor": 2, "is_changing": is_changing, "partitions": partitions});
         let record =
             json!({"members": names(1..=3), "zones": {"n1": "a", "n2": "b", "n3": "b"}, "cells": [cell]});
-        let (_, check) = serde_json::from_value::<FinalPlacement>(record).unwrap().check();
-        check.anomalies.into_iter().map(|anomaly| anomaly.kind).collect::<Vec<_>>().join(" ")
+        let (_, check) = serde_json::from_value::<FinalPlacement>(record).unwrap().report();
+        check.findings.into_iter().map(|finding| finding.anomaly.kind).collect::<Vec<_>>().join(" ")
     };
     assert_eq!(found(json!(["n1", "n3"]), [20, 9], false), "");
     assert_eq!(found(json!(["n1", "n1"]), [20, 9], false), "under-replicated");
@@ -164,5 +164,5 @@ fn each_defect_of_a_placement_is_found_and_a_sound_one_passes() {
     {
         assert_eq!(found(json!(["n1", "n3"]), range, is_changing), "misplaced-replica", "{range:?}");
     }
-    assert!(FinalPlacement::default().check().1.unchecked().is_some());
+    assert!(FinalPlacement::default().report().1.unchecked.is_some());
 }

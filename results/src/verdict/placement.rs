@@ -8,7 +8,7 @@ use growler_checker::anomaly::{MISPLACED_REPLICA, UNDER_REPLICATED};
 use growler_checker::collections::collect_tree::CollectTree;
 use growler_checker::finding::Finding;
 use growler_checker::finding::facts::run::RunFacts;
-use growler_checker::verdict::{CheckResult, Report};
+use growler_checker::verdict::{Report};
 use serde::{Deserialize, Serialize};
 
 use super::findings::{run_finding, run_report};
@@ -67,14 +67,7 @@ pub struct PartitionPlacement {
 
 impl FinalPlacement {
     /// Checks that each partition has enough replicas, on members and across zones, that each hash is covered once, and that no
-    /// change is pending. Returns the check's name and its result, which is undecided if the placement could not be read.
-    #[must_use]
-    pub fn check(&self) -> (String, CheckResult) {
-        let (name, report) = self.report();
-        (name.to_owned(), report.view())
-    }
-
-    /// Checks the placement like `check`, and returns the check's name with a report that keeps each finding's structured facts.
+    /// change is pending. Returns the check's name and its report, which is undecided if the placement could not be read.
     #[must_use]
     pub fn report(&self) -> (&'static str, Report) {
         let mut report = run_report(self.cells.iter().flat_map(|cell| self.findings(cell)));

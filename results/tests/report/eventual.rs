@@ -20,7 +20,7 @@ use growler_results::{Results, RunFolder};
 use serde_json::{Value, json};
 
 use super::{built, section, support};
-use crate::support::verdicts::{checked, results_of};
+use crate::support::verdicts::{without_facts, checked, results_of};
 
 const EVIL: &str = "</script><script>alert(1)</script><img src=x onerror=alert(2)>'\"&amp;";
 
@@ -134,7 +134,7 @@ pub(super) fn run(out: &Path, evil: bool) -> RunFolder {
         let history = History::new(events).unwrap();
         let mut report = check.check(&history, &Budget::default(), &Interim::default());
         report.explain(&history);
-        (check.name().to_owned(), report.view())
+        (check.name().to_owned(), without_facts(report))
     };
     let mut checks: Vec<_> = of_registers.iter().map(|check| judge(check.as_ref(), &events)).collect();
     checks.push(judge(&SetFull::eventual(), &events));

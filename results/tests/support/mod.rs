@@ -10,7 +10,7 @@ use std::path::Path;
 
 use growler_checker::history::{Event, EventType, Number, Process, pair};
 use growler_checker::sensitivity::{Sensitivity, Tally};
-use growler_checker::verdict::{Anomaly, CheckResult, Validity};
+use growler_checker::verdict::{Anomaly, Report};
 use growler_plan::Plan;
 use growler_results::RunFolder;
 use growler_results::judge::Checked;
@@ -18,7 +18,7 @@ use growler_results::test_file::{PartRecovery, Phase, Recovery, SystemUnderTest,
 use growler_results::verdict::{Coverage, Exposure, Results, RunEnd};
 use serde_json::{Value, json};
 
-use self::verdicts::{checked, outcomes, results_of_run};
+use self::verdicts::{invalid, checked, outcomes, results_of_run};
 
 const MS: u64 = 1_000_000;
 const SECOND: u64 = 1_000 * MS;
@@ -97,16 +97,9 @@ pub(crate) fn sensitivity() -> Sensitivity {
     Sensitivity { kinds: kinds.into() }
 }
 
-fn held() -> CheckResult {
+fn held() -> Report {
     let stats = [("keys".to_owned(), json!(412)), ("operations".to_owned(), json!(20_411))];
-    CheckResult {
-        valid: Validity::Valid,
-        anomalies: vec![],
-        unknown: vec![],
-        stats: stats.into(),
-        facets: None,
-        reach: vec![],
-    }
+    Report { stats: stats.into(), ..Report::valid() }
 }
 
 /// Clients in a closed loop; a broken node refuses or is slow.
@@ -177,7 +170,7 @@ fn fate(dice: &mut Dice, node: u64, ms: u64, mean: u64) -> (EventType, u64) {
 }
 
 /// Adds a stale read around 5.6 s, while n1 is cut off and n2 is down.
-fn broken(events: &mut Vec<Event>) -> CheckResult {
+fn broken(events: &mut Vec<Event>) -> Report {
     let script: [(u64, &str, Value, u64, u64, EventType); 6] = [
         (3, "write", json!(9), 5_420, 5_424, EventType::Ok),
         (5, "read", json!(9), 5_431, 5_440, EventType::Ok),
@@ -215,7 +208,7 @@ fn broken(events: &mut Vec<Event>) -> CheckResult {
                 .to_owned(),
     };
     let other = Anomaly { ops: vec![added[3], added[5]], context: vec![], ..anomaly.clone() };
-    CheckResult { valid: Validity::Invalid, anomalies: vec![anomaly, other], ..held() }
+    Report { stats: held().stats, ..invalid(vec![anomaly, other]) }
 }
 
 fn plan() -> Value {

@@ -1,19 +1,36 @@
 //! Decides verdicts, as the commands do.
 
 use growler_checker::history::Event;
-use growler_checker::verdict::Report;
+use growler_checker::finding::{Facts, Finding};
+use growler_checker::verdict::{Anomaly, Report, Validity};
 use growler_results::judge::{Checked, judge_findings};
 use growler_results::verdict::outcomes::Outcomes;
 use growler_results::verdict::{Results, RunEnd};
 use growler_results::{RecordedRun, TestFile};
 
 /// A history without operations, of which these checks reported.
-pub(crate) fn checked(reports: impl IntoIterator<Item = (String, impl Into<Report>)>) -> Checked {
+pub(crate) fn checked(reports: impl IntoIterator<Item = (String, Report)>) -> Checked {
     let mut checked = Checked::default();
     for (check, report) in reports {
-        checked.evaluation.add_report(&check, report.into());
+        checked.evaluation.add_report(&check, report);
     }
     checked
+}
+
+/// An invalid report whose findings have no facts.
+pub(crate) fn invalid(anomalies: Vec<Anomaly>) -> Report {
+    let findings = anomalies.into_iter().map(|anomaly| Finding::of(anomaly, Facts::Unstated)).collect();
+    Report { valid: Validity::Invalid, findings, ..Report::valid() }
+}
+
+/// The report as a file without `findings` stores it.
+pub(crate) fn without_facts(mut report: Report) -> Report {
+    for finding in &mut report.findings {
+        let general_names = finding.general_names.iter().take(1).cloned().collect();
+        *finding = Finding::of(finding.anomaly.clone(), Facts::Unstated);
+        finding.general_names = general_names;
+    }
+    report
 }
 
 pub(crate) fn outcomes(events: &[Event]) -> Outcomes {

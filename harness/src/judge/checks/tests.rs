@@ -143,9 +143,9 @@ fn many_wrong_certificates_are_counted() {
 fn a_violation_that_is_not_confirmed_stands_and_says_why() {
     let check: Box<dyn Check> = Box::new(Tampered(|_| {}));
     let checked = run_checks(vec![check], "a model without a verifier");
-    let found = &checked.checks()["linearizable"];
+    let found = &checked.reports["linearizable"];
     assert_eq!(found.stats["certificates_undecided"], 2);
-    for anomaly in &found.anomalies {
+    for anomaly in found.findings.iter().map(|finding| &finding.anomaly) {
         let remark = "This is not confirmed: there is no verifier for this model.";
         assert!(anomaly.explanation.ends_with(remark), "{}", anomaly.explanation);
     }

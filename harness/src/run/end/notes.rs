@@ -62,7 +62,7 @@ impl Ending {
             Some(_) => self.loaded.history.events().last()?.index as usize,
             None => self.loaded.history.events().len(),
         };
-        fail_fast::contradiction(self.load.alarm.as_ref()?, &evaluation.checks(), events)
+        fail_fast::contradiction(self.load.alarm.as_ref()?, &evaluation.reports, events)
     }
 }
 

@@ -1,7 +1,7 @@
 //! The form in which `test.json` stores a [`RunEnd`] and the sentences of the run's notes, and what is inferred if it lacks them.
 
 use growler_checker::finding::{Note, NoteKind};
-use growler_checker::verdict::{NOT_TESTED, Validity};
+use growler_checker::verdict::Validity;
 use serde::{Deserialize, Serialize};
 
 use crate::verdict::{Coverage, Crash, Reason, RecoveryMiss, Results, RunEnd, Verdict};
@@ -55,7 +55,7 @@ impl EndFile {
 
     /// The notes, for a file that has only their sentences. Two kinds are recognized by their wording.
     pub(crate) fn inferred_notes(&self) -> Vec<Note> {
-        let note = |text: &String| match text.strip_prefix(NOT_TESTED) {
+        let note = |text: &String| match text.strip_prefix(NoteKind::NotTested.label()) {
             Some(rest) => Note::new(NoteKind::NotTested, rest),
             None if text == RunEnd::UNWATCHED => Note::new(NoteKind::NodesNotWatched, text),
             None => Note::remark(text),
