@@ -11,8 +11,9 @@ use std::fs;
 use std::path::Path;
 
 use growler_checker::history::History;
-use growler_results::formats::{Format, read_from};
-use growler_results::{RunFolder, report};
+use growler_results::RunFolder;
+use growler_results::files::formats::{Format, read_from};
+use growler_results::views::report;
 
 /// A function that takes random bytes, with its name and files that are worth changing.
 pub type Target = (&'static str, fn(&[u8]), &'static [&'static str]);

@@ -19,7 +19,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use growler_results::test_file::command_line;
+use growler_results::files::test_file::command_line;
 use growler_workloads::dynamodb::Client;
 use growler_workloads::probe::Canary;
 use growler_workloads::set_up::error::SetUpError;

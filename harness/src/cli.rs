@@ -23,9 +23,9 @@ mod test;
 mod watch;
 
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
-use growler_results::formats::Format;
+use growler_results::files::formats::Format;
+use growler_results::text::visible::without_secrets;
 use growler_results::verdict::Verdict;
-use growler_results::visible::without_secrets;
 
 use crate::error::{Blame, CommandError};
 use crate::spec::What;

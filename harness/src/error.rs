@@ -1,7 +1,7 @@
 //! The errors of commands, by exit code. A finding about the system under test is a verdict, never an error.
 
+use growler_results::text::visible::without_secrets;
 use growler_results::verdict::Verdict;
-use growler_results::visible::without_secrets;
 
 #[derive(Debug)]
 pub(crate) enum CommandError {

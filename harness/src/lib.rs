@@ -95,13 +95,13 @@
 #![warn(missing_docs)]
 
 mod campaign;
+mod checking;
 mod clean;
 mod cli;
 mod clock;
 mod docker;
 mod error;
 mod interrupt;
-mod judge;
 mod library;
 mod linked;
 mod mechanism;

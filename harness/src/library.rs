@@ -6,11 +6,11 @@ use std::process::ExitCode;
 use std::sync::Arc;
 
 use clap::{Args, Command, FromArgMatches};
-use growler_results::summary::data::Summary;
-use growler_results::summary::text::Layout;
-use growler_results::test_file::without_output;
+use growler_results::files::test_file::without_output;
+use growler_results::text::visible::without_secrets;
 use growler_results::verdict::{Results, Verdict};
-use growler_results::visible::without_secrets;
+use growler_results::views::summary::data::Summary;
+use growler_results::views::summary::text::Layout;
 
 use crate::error::{Blame, CommandError};
 use crate::linked::Linked;
@@ -120,7 +120,7 @@ impl std::fmt::Display for Outcome {
         let report = self.report.iter().map(|page| format!("report: {}", page.display()));
         let summary = Summary::of_run(&self.directory, &self.results);
         let mut lines = summary.lines(Layout::default()).into_iter().chain(report);
-        lines.try_for_each(|line| write!(f, "\n{}", growler_results::visible::visible(&line)))
+        lines.try_for_each(|line| write!(f, "\n{}", growler_results::text::visible::visible(&line)))
     }
 }
 

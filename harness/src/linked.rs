@@ -8,7 +8,7 @@ use std::sync::{Arc, OnceLock};
 
 use anyhow::bail;
 use growler_checker::model::descriptor::ModelKind;
-use growler_results::test_file::{PROGRAM, TestFile};
+use growler_results::files::test_file::{PROGRAM, TestFile};
 
 use self::client::AnyClient;
 use self::model::CustomModel;

@@ -60,7 +60,7 @@ pub(crate) use cluster::{
     Maintenance, Member, Node, Variables, container_name, judges_errors, needs, with_host,
 };
 pub(crate) use custom::{CUSTOM, PROPOSE};
-pub(crate) use growler_results::secrets::redacted;
+pub(crate) use growler_results::text::secrets::redacted;
 pub(crate) use names::{What, workloads};
 pub(crate) use objectives::check_operations;
 pub(crate) use options::{PLAN_RANDOM, PLAN_SCENARIOS, TIME_DEFAULT, TestOptions};

@@ -48,9 +48,9 @@ use growler_checker::collections::collect_tree::CollectTree;
 use growler_nemesis::cluster::Cluster;
 use growler_nemesis::roster::Roster;
 use growler_plan::ExitKind;
-use growler_results::test_file::SystemUnderTest;
+use growler_results::files::test_file::SystemUnderTest;
+use growler_results::text::visible::without_secrets;
 use growler_results::verdict::node_events::{Controller, Exit, NodeEvent, Setting, Time};
-use growler_results::visible::without_secrets;
 use growler_workloads::dynamodb::Endpoint;
 
 use crate::clock::RunClock;

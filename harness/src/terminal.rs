@@ -14,10 +14,11 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use anstream::stream::RawStream;
 use anstream::{AutoStream, ColorChoice};
 use anstyle::{AnsiColor, Style};
-use growler_results::summary::text::Layout;
 use growler_results::text::escape::json_line;
+use growler_results::text::visible;
+use growler_results::text::visible::visible;
 use growler_results::verdict::Verdict;
-use growler_results::visible::{self, visible};
+use growler_results::views::summary::text::Layout;
 use serde::Serialize;
 
 pub(crate) use self::LogWriter::{Log, Warnings};

@@ -5,13 +5,15 @@
 use std::path::Path;
 
 use growler_checker::history::History;
-use growler_results::app::AppFolder;
-use growler_results::audit::Audit;
-use growler_results::suite::runs::SuiteRuns;
-use growler_results::suite::{SuiteFile, SuiteFolder};
-use growler_results::summary::data::Summary;
-use growler_results::summary::text::Layout;
-use growler_results::{Results, RunFolder, read_history, show};
+use growler_results::files::audit::Audit;
+use growler_results::files::suite::{SuiteFile, SuiteFolder};
+use growler_results::history::read_history;
+use growler_results::views::app::AppFolder;
+use growler_results::views::render::show;
+use growler_results::views::suite::runs::SuiteRuns;
+use growler_results::views::summary::data::Summary;
+use growler_results::views::summary::text::Layout;
+use growler_results::{Results, RunFolder};
 use serde_json::{Value, json};
 
 use crate::support::fixture::{names_in, recorded_run, unpack, unpack_into};

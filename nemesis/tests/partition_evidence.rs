@@ -6,12 +6,12 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use async_trait::async_trait;
-use growler_nemesis::cluster::{Cluster, ClusterError, Grudge, Impairments, Network};
+use growler_nemesis::cluster::{Cluster, ClusterError, Impairments, Network};
 use growler_nemesis::fault::registry;
 use growler_nemesis::network::proxy::{Link, ProxyNetwork};
 use growler_nemesis::roster::Roster;
 use growler_nemesis::stage::Stage;
-use growler_plan::{CLIENTS, FaultEntry, NodeName};
+use growler_plan::{CLIENTS, FaultEntry, Grudge, NodeName};
 use serde_json::json;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
@@ -129,8 +129,8 @@ async fn what_is_counted_during_the_heal_is_evidence_and_nothing_later() {
     ] {
         let cluster = Arc::new(LateCounts::default());
         let stage = Stage::new(cluster.clone(), Arc::new(|| 0));
-        let planned = PlannedFault { fault: kind.to_owned(), detail, ..PlannedFault::default() };
-        let (_, mut fault) = fault::build(0, &planned).unwrap();
+        let planned = FaultEntry { fault: kind.to_owned(), detail, ..FaultEntry::default() };
+        let (_, mut fault) = registry::build(0, &planned).unwrap();
         fault.inject(&stage).await.unwrap();
         assert!(fault.heal(&stage).await.is_empty());
 

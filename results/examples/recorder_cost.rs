@@ -7,8 +7,7 @@
 use std::time::Instant;
 
 use growler_checker::history::{Event, EventType, Number, Process};
-use growler_results::Recorder;
-use growler_results::history::RecordError;
+use growler_results::history::{RecordError, Recorder};
 use serde_json::json;
 
 const OPERATIONS: u64 = 500_000;

@@ -2,7 +2,8 @@
 
 use std::path::Path;
 
-use growler_results::{ReportError, RunFolder, report};
+use growler_results::views::report;
+use growler_results::{ReportError, RunFolder};
 
 fn main() -> Result<(), ReportError> {
     for directory in std::env::args_os().skip(1) {

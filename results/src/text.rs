@@ -4,6 +4,7 @@ use std::io;
 
 pub mod encoding;
 pub mod escape;
+pub(crate) mod narrative;
 pub(crate) mod proof;
 pub mod redaction;
 pub mod secrets;

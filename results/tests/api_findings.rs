@@ -4,8 +4,9 @@ use std::fs;
 
 use growler_checker::history::{Event, History};
 use growler_checker::{Options, evaluate};
-use growler_results::repro::Repro;
-use growler_results::{RunFolder, report};
+use growler_results::RunFolder;
+use growler_results::views::report;
+use growler_results::views::repro::Repro;
 use serde_json::{Value, json};
 
 use crate::support::verdicts::{checked, results_of};

@@ -4,8 +4,9 @@ use std::fmt::Write as _;
 use std::fs;
 
 use growler_checker::history::History;
+use growler_results::files::formats;
 use growler_results::judge::Checked;
-use growler_results::{formats, report};
+use growler_results::views::report;
 
 use crate::support::verdicts::results_of;
 

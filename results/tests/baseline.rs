@@ -19,9 +19,10 @@ use growler_results::Verdict::{Pass, Unknown, Vacuous, Violation};
 use growler_results::baseline::{Digest, Gate, Record};
 use growler_results::files::baseline_file::BaselineFile;
 use growler_results::judge::Checked;
-use growler_results::summary::data::Summary;
 use growler_results::verdict::{Expectations, OpCounts, RunEnd};
-use growler_results::{Results, TestFile, junit};
+use growler_results::views::render::junit;
+use growler_results::views::summary::data::Summary;
+use growler_results::{Results, TestFile};
 use proptest::prelude::*;
 use serde_json::json;
 

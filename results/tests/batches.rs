@@ -5,14 +5,14 @@ use growler_checker::evaluation::batches::{Observer, Standing, Storage, evaluate
 use growler_checker::history::{Event, EventType, History, HistoryBuilder, Process};
 use growler_checker::verdict::{Budget, Validity};
 use growler_checker::{Evaluation, Options, evaluate};
+use growler_results::files::formats::bounded::Interpretation;
 use growler_results::files::recording::{Reading, Recording, RecordingError};
+use growler_results::files::run::RunFolder;
 use growler_results::files::write_permit::WritePermit;
-use growler_results::formats::bounded::Interpretation;
 use growler_results::history::Order;
 use growler_results::history::limits::Limits;
 use growler_results::history::long::Operations;
 use growler_results::judge::Checked;
-use growler_results::run::RunFolder;
 use growler_results::verdict::{FailureReason, OpCounts, Results};
 use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};

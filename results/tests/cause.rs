@@ -6,9 +6,10 @@ use std::os::unix::fs::{FileExt, symlink};
 use growler_plan::Plan;
 use growler_results::files::stored::end::EndFile;
 use growler_results::judge::Checked;
-use growler_results::repro::Repro;
 use growler_results::verdict::{Crash, RecoveryMiss, RunEnd};
-use growler_results::{Results, RunFolder, TestFile, report};
+use growler_results::views::report;
+use growler_results::views::repro::Repro;
+use growler_results::{Results, RunFolder, TestFile};
 use serde_json::json;
 use tempfile::TempDir;
 

@@ -5,7 +5,7 @@ mod settings;
 use std::path::Path;
 
 use growler_results::Verdict;
-use growler_results::comparison::{Options, compare};
+use growler_results::views::comparison::{Options, compare};
 use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
 use serde_json::{Value, json};

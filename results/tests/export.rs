@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use growler_checker::history::{Consistency, Event, HistoryBuilder, Process};
-use growler_results::formats::{ExportError, ExportOptions, Exported, Format, export, read_from};
+use growler_results::files::formats::{ExportError, ExportOptions, Exported, Format, export, read_from};
 use serde_json::{Value, json};
 
 fn options(format: Format) -> ExportOptions {
@@ -62,7 +62,7 @@ fn what_is_written_reads_back_as_the_same_history() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("h");
         std::fs::write(&path, &out).unwrap();
-        let (guessed, history) = growler_results::formats::read(&path, None).unwrap();
+        let (guessed, history) = growler_results::files::formats::read(&path, None).unwrap();
         assert_eq!(guessed, format);
         let mut expected = events.clone();
         if format == Format::JepsenEdn {

@@ -2,8 +2,8 @@
 
 use growler_checker::history::{Event, EventType, Number, Process, pair};
 use growler_plan::Plan;
+use growler_results::analysis::objective::Assessment;
 use growler_results::judge::Checked;
-use growler_results::objective::Assessment;
 use growler_results::verdict::{FaultCoverage, OpCounts, RunEnd};
 use growler_results::{Results, TestFile, Verdict};
 use serde_json::{Value, json};

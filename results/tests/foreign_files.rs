@@ -4,8 +4,8 @@ use std::fs;
 use std::path::Path;
 
 use growler_checker::history::{Event, Process};
-use growler_results::formats::{Format, read, read_from};
-use growler_results::read_history;
+use growler_results::files::formats::{Format, read, read_from};
+use growler_results::history::read_history;
 use serde_json::json;
 
 const LINES: [&str; 3] = [

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use growler_checker::history::{Event, EventType, Key, Number, Process};
-use growler_results::formats::{Format, read, read_from};
+use growler_results::files::formats::{Format, read, read_from};
 use growler_results::history::ReadHistory;
 use proptest::prelude::*;
 use serde_json::{Value, json};

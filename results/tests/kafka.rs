@@ -5,7 +5,7 @@ use std::path::Path;
 use growler_checker::history::History;
 use growler_checker::verdict::Validity;
 use growler_checker::{Options, evaluate};
-use growler_results::formats::{Format, read_from};
+use growler_results::files::formats::{Format, read_from};
 
 fn operation(process: u64, f: &str, argument: &str, end: &str, result: &str) -> String {
     format!(

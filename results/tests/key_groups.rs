@@ -8,8 +8,8 @@ use growler_checker::history::{Event, EventType, History, HistoryBuilder, Number
 use growler_checker::transactions::{LEVELS, Level, Phenomenon, Within};
 use growler_checker::verdict::Validity;
 use growler_checker::{Evaluation, Options, evaluate};
+use growler_results::files::formats::bounded::Interpretation;
 use growler_results::files::recording::Reading;
-use growler_results::formats::bounded::Interpretation;
 use growler_results::history::limits::Limits;
 use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use growler_checker::history::{Event, Process};
-use growler_results::formats::{Format, read_from};
+use growler_results::files::formats::{Format, read_from};
 use growler_results::history::ReadHistory;
 use serde_json::json;
 

@@ -4,8 +4,8 @@ use std::path::Path;
 
 use growler_checker::history::History;
 use growler_checker::{Options, evaluate};
-use growler_results::formats::broadcast::broadcast_as_set;
-use growler_results::formats::{Format, read_from};
+use growler_results::files::formats::broadcast::broadcast_as_set;
+use growler_results::files::formats::{Format, read_from};
 
 /// The inferred model, whether the history passes, and its anomalies.
 fn checked(format: Format, text: &str) -> (String, bool, Vec<String>) {

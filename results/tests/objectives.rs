@@ -3,11 +3,12 @@
 use growler_checker::history::{Event, EventType, Number, Process, pair};
 use growler_checker::verdict::Report;
 use growler_plan::Plan;
+use growler_results::analysis::objective::{Assessment, Objective, Status};
+use growler_results::analysis::performance::{Performance, measure, slices};
 use growler_results::judge::Checked;
-use growler_results::objective::{Assessment, Objective, Status};
-use growler_results::performance::{Performance, measure, slices};
 use growler_results::verdict::{OpCounts, Reason, RunEnd};
-use growler_results::{Results, RunFolder, TestFile, Verdict, junit};
+use growler_results::views::render::junit;
+use growler_results::{Results, RunFolder, TestFile, Verdict};
 use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
 use serde_json::{Value, json};

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use growler_checker::history::{Event, Names};
-use growler_results::formats::{Format, read_from};
+use growler_results::files::formats::{Format, read_from};
 use rand::rngs::ChaCha8Rng;
 use rand::seq::{IndexedRandom, SliceRandom};
 use rand::{RngExt, SeedableRng};

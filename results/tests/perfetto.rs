@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use growler_checker::history::{Event, pair};
-use growler_results::formats::{Annotations, ExportOptions, Format, export_annotated, read_from};
-use growler_results::read_history;
+use growler_results::files::formats::{Annotations, ExportOptions, Format, export_annotated, read_from};
+use growler_results::history::read_history;
 use proptest::prelude::*;
 use serde_json::{Value, json};
 

@@ -16,7 +16,7 @@ use rand::{RngExt, SeedableRng};
 use serde_json::{Value, json};
 
 use crate::support::stored;
-use crate::support::verdicts::{invalid, without_facts, checked, results_of};
+use crate::support::verdicts::{checked, invalid, results_of, without_facts};
 /// The text of each diagram on the page about these results.
 fn diagrams(events: &[Event], judgement: &Checked) -> Vec<String> {
     diagrams_of(events, &results_of(judgement))

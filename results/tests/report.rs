@@ -12,7 +12,9 @@ use growler_checker::history::{Event, EventType, Process};
 use growler_checker::sensitivity::Sensitivity;
 use growler_checker::verdict::Anomaly;
 use growler_plan::Plan;
-use growler_results::{Results, RunFolder, TestFile, junit, report, summary};
+use growler_results::views::render::junit;
+use growler_results::views::{report, summary};
+use growler_results::{Results, RunFolder, TestFile};
 use serde_json::{Value, json};
 
 use crate::support;
@@ -145,7 +147,7 @@ fn hostile(out: &Path) -> RunFolder {
     const EVIL: &str =
         "</script><script>alert(1)</script><img src=x onerror=alert(2)> ]]> \u{1b}[31m `|*_\"'&amp;";
     let run = support::run(out, 200, true);
-    let mut events = growler_results::read_history(run.path()).unwrap().events;
+    let mut events = growler_results::history::read_history(run.path()).unwrap().events;
     for event in &mut events {
         event.f = format!("{}{EVIL}", event.f).into();
         event.node = Some(EVIL.into());

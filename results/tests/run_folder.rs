@@ -5,7 +5,7 @@ use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 
 use growler_plan::Plan;
-use growler_results::run::{RunError, RunFolder};
+use growler_results::files::run::{RunError, RunFolder};
 use growler_results::verdict::Verdict;
 use jiff::Timestamp;
 
@@ -96,11 +96,11 @@ fn the_report_of_a_bare_history_replaces_only_an_earlier_report() {
     fs::write(directory.path().join("history.jsonl"), format!("{history}\n")).unwrap();
     let run = RunFolder::open(directory.path()).unwrap();
 
-    growler_results::report::build(&run).unwrap();
-    growler_results::report::build(&run).unwrap();
+    growler_results::views::report::build(&run).unwrap();
+    growler_results::views::report::build(&run).unwrap();
 
     fs::write(run.index_html(), "<title>Mine</title>").unwrap();
-    let error = growler_results::report::build(&run).unwrap_err();
+    let error = growler_results::views::report::build(&run).unwrap_err();
     assert!(error.to_string().contains("in the way"), "{error}");
     assert_eq!(fs::read_to_string(run.index_html()).unwrap(), "<title>Mine</title>");
 }

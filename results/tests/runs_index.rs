@@ -7,7 +7,7 @@ use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
 
 use growler_results::Verdict;
-use growler_results::runs_index::{Kind, Listing, PageError, Status};
+use growler_results::views::runs_index::{Kind, Listing, PageError, Status};
 use serde_json::{Value, json};
 use tempfile::tempdir;
 

@@ -5,19 +5,23 @@ use std::path::Path;
 use std::process::Command;
 
 use growler_checker::history::History;
-use growler_results::app::{AppFile, AppFolder};
-use growler_results::audit::Audit;
-use growler_results::comparison::{Options, compare};
-use growler_results::repro::Repro;
-use growler_results::runs_index::Listing;
-use growler_results::secrets::redacted;
-use growler_results::suite::runs::SuiteRuns;
-use growler_results::suite::{self, SuiteFile, SuiteFolder};
-use growler_results::summary::data::Summary;
+use growler_results::RunFolder;
+use growler_results::files::app::AppFile;
+use growler_results::files::audit::Audit;
+use growler_results::files::suite;
+use growler_results::files::suite::{SuiteFile, SuiteFolder};
+use growler_results::history::read_history;
 use growler_results::text::escape::json_file;
 use growler_results::text::redaction::known::{SecretSet, masked, masked_output};
 use growler_results::text::redaction::supplied::redacted_arguments;
-use growler_results::{RunFolder, read_history, report};
+use growler_results::text::secrets::redacted;
+use growler_results::views::app::AppFolder;
+use growler_results::views::comparison::{Options, compare};
+use growler_results::views::report;
+use growler_results::views::repro::Repro;
+use growler_results::views::runs_index::Listing;
+use growler_results::views::suite::runs::SuiteRuns;
+use growler_results::views::summary::data::Summary;
 use jiff::Timestamp;
 use rand::prelude::*;
 use serde_json::{Value, from_value, json};
@@ -186,7 +190,7 @@ fn write_run(out: &Path, text: &str) {
 
     let events = read_history(run.path()).unwrap().events;
     let history = History::new(&events).unwrap();
-    let errors = growler_results::show(&run, &history, Some(&out.join("step.md")));
+    let errors = growler_results::views::render::show(&run, &history, Some(&out.join("step.md")));
     assert!(errors.is_empty(), "{errors:?}");
     // The other finding has the shorter proof, and so comes first.
     Repro::of(&run, 2).unwrap().write(&out.join("repro")).unwrap();

@@ -1,8 +1,8 @@
 //! Decisions across the windows of a watch have the error rates that the manual states.
 
 use growler_results::analysis::objective::sequential::{Decision, SequentialTest};
-use growler_results::objective::{Status, WindowCounts};
-use growler_results::performance::Metric;
+use growler_results::analysis::objective::{Status, WindowCounts};
+use growler_results::analysis::performance::Metric;
 use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
 

@@ -8,7 +8,7 @@ use growler_checker::history::History;
 use growler_checker::verdict::interim::Interim;
 use growler_checker::verdict::{Budget, Validity};
 use growler_checker::{checks_for, infer_model, model, promise, validate};
-use growler_results::{formats, locate};
+use growler_results::files::{formats, locate};
 use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
 use serde_json::{Value, json};

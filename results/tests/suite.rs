@@ -4,13 +4,14 @@ use std::collections::BTreeMap;
 
 use growler_checker::verdict::Validity;
 use growler_results::Verdict;
-use growler_results::suite::runs::SuiteRuns;
-use growler_results::suite::{
-    Better, Figure, Map, Measured, Over, Row, Run, SuiteFile, SuiteFolder, Unit, junit, page, summary,
+use growler_results::files::suite::{
+    Better, Figure, Map, Measured, Over, Row, Run, SuiteFile, SuiteFolder, Unit,
 };
-use growler_results::summary::data::Summary;
-use growler_results::summary::text::Layout;
 use growler_results::verdict::OpCounts;
+use growler_results::views::suite::runs::SuiteRuns;
+use growler_results::views::suite::{junit, page, summary};
+use growler_results::views::summary::data::Summary;
+use growler_results::views::summary::text::Layout;
 use serde_json::{Value, json};
 
 /// What stands in for words from elsewhere.

@@ -32,8 +32,9 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use growler_results::app::{AppFile, AppFolder, Baseline};
+use growler_results::files::app::{AppFile, Baseline};
 use growler_results::verdict::Verdict;
+use growler_results::views::app::AppFolder;
 use growler_workloads::deviation::{Effect, Kind, Policy, Precedent, Rule, Survey};
 
 pub(crate) use allowance::Allowance;

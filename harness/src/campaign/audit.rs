@@ -28,9 +28,9 @@ use std::path::Path;
 
 use growler_checker::collections::collect_tree::CollectTree;
 use growler_checker::finding::NoteKind;
-use growler_results::audit::{Answer, Asked, Audit, AuditFile};
+use growler_results::files::audit::{Answer, Asked, Audit, AuditFile};
 use growler_results::files::baseline_file::BaselineFile;
-use growler_results::suite::{Run, SuiteFile};
+use growler_results::files::suite::{Run, SuiteFile};
 use growler_results::verdict::Verdict;
 use growler_workloads::audit::Guarantee;
 

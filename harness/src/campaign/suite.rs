@@ -8,7 +8,7 @@
 //! `growler test`. All rows are checked before the first run starts, so a mistake in the last row costs no time.
 //! [`mod@run`] then starts the runs, some concurrently, and updates the record. Each run is a [`child`] process, so it can
 //! neither leak memory into the next nor crash it, and tests exactly what `growler test` tests. [`outcome`] derives a
-//! verdict from the process's exit, [`growler_results::suite`] decides how that counts, and [`reports`] writes every file
+//! verdict from the process's exit, [`growler_results::files::suite`] decides how that counts, and [`reports`] writes every file
 //! from the suite's one verdict.
 //!
 //! [`shard`] divides the runs among machines, and [`mod@merge`] joins their results. [`mod@resume`] finds a suite that
@@ -37,7 +37,7 @@ use std::path::Path;
 
 use anyhow::{Context, anyhow};
 use growler_results::Results;
-use growler_results::suite::{Row, Run, Shard, SuiteFile};
+use growler_results::files::suite::{Row, Run, Shard, SuiteFile};
 use growler_results::text::encoding::decode_text;
 
 pub(crate) use dry_run::outlook;

@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use anyhow::anyhow;
 use clap::{Args, value_parser};
-use growler_results::schema::Versioned;
-use growler_results::summary::data::Summary;
+use growler_results::files::schema::Versioned;
 use growler_results::verdict::Verdict;
+use growler_results::views::summary::data::Summary;
 
 use crate::campaign::app::{Allowance, AppTest, Application, Gate, kinds, take_unrecorded};
 use crate::error::{Blame, CommandError};

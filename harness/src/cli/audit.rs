@@ -6,7 +6,7 @@ use std::time::Duration;
 use anyhow::Context;
 use clap::Args;
 use growler_results::files::baseline_file::BaselineFile;
-use growler_results::schema::Versioned;
+use growler_results::files::schema::Versioned;
 use growler_results::verdict::Verdict;
 use serde_json::json;
 

@@ -26,26 +26,26 @@ use growler_checker::model::descriptor::ModelKind;
 use growler_checker::transactions::Isolation;
 use growler_checker::verdict::{Check, Report, Validity};
 use growler_checker::{Evaluation, Options, dynamodb};
-use growler_results::app::AppFolder;
+use growler_results::analysis::objective::{Assessment, Objective};
 use growler_results::files::directory::ResultDirectory;
+use growler_results::files::formats::Format;
+use growler_results::files::formats::bounded::{Imported, Interpretation};
 use growler_results::files::recording::{Reading, Recording, RecordingError};
-use growler_results::formats::Format;
-use growler_results::formats::bounded::{Imported, Interpretation};
+use growler_results::files::schema::Versioned;
 use growler_results::history::Order;
 use growler_results::history::limits::Limits;
 use growler_results::judge::{Checked, Judgement, judge_findings};
-use growler_results::objective::{Assessment, Objective};
-use growler_results::schema::Versioned;
 use growler_results::verdict::{Expectations, Reason, Results, Verdict};
+use growler_results::views::app::AppFolder;
 use growler_results::{RecordedRun, TestFile};
 use growler_workloads::dynamodb::is_refusal;
 use serde_json::Value;
 use tracing::info;
 
+use crate::checking::baseline::rerun_command;
+use crate::checking::model_command::ModelCommand;
+use crate::checking::{Checks, Loaded, durability, model_command, reading_progress, recorded_terms};
 use crate::error::{Blame, CommandError};
-use crate::judge::baseline::rerun_command;
-use crate::judge::model_command::{self, ModelCommand};
-use crate::judge::{Checks, Loaded, durability, reading_progress, recorded_terms};
 use crate::linked::model::CustomModel;
 use crate::linked::{self};
 use crate::memory::{MemoryLimit, suit_pages_to};
@@ -422,7 +422,7 @@ impl CheckCommand {
         let location = growler_checker::accounting::event_of(&error).and_then(|index| {
             // This fallback loads the whole file, so it is not used for a long history.
             let in_any_format =
-                || growler_results::locate::event(&self.history, self.format, self.order, index);
+                || growler_results::files::locate::event(&self.history, self.format, self.order, index);
             how.locate(&self.history, index).or_else(|| loaded.long().is_none().then(in_any_format)?)
         });
         let context = location.map_or_else(

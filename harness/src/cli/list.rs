@@ -3,14 +3,14 @@
 use clap::Args;
 use growler_checker::promise::Terms;
 use growler_results::baseline::is_pattern;
-use growler_results::formats::Format;
+use growler_results::files::formats::Format;
 use growler_results::verdict::Verdict;
 use growler_workloads::builtin::api::{case_requests, sweep_ids};
 use growler_workloads::descriptor::Descriptor;
 use serde_json::Value;
 
+use crate::checking::needs_whole_history;
 use crate::error::{Blame, CommandError};
-use crate::judge::needs_whole_history;
 use crate::spec::{What, matching_cases};
 use crate::terminal::{is_verbose, is_watched, say};
 

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use clap::Args;
-use growler_results::run::RunFolder;
+use growler_results::files::run::RunFolder;
 use growler_results::verdict::Verdict;
 
 use crate::error::{Blame, CommandError};

@@ -5,12 +5,13 @@
 
 use anyhow::anyhow;
 use clap::{Args, value_parser};
-use growler_results::app::{AppFile, AppFolder};
-use growler_results::schema::Versioned;
-use growler_results::summary::data::Summary;
-use growler_results::test_file::command_line;
+use growler_results::files::app::AppFile;
+use growler_results::files::schema::Versioned;
+use growler_results::files::test_file::command_line;
 use growler_results::text::redaction::supplied::redacted_arguments;
 use growler_results::verdict::Verdict;
+use growler_results::views::app::AppFolder;
+use growler_results::views::summary::data::Summary;
 use serde::Serialize;
 use serde_json::json;
 

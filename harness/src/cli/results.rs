@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use growler_results::summary::data::Summary;
+use growler_results::views::summary::data::Summary;
 
 use crate::terminal::{layout, print, print_lines, print_verdict};
 

@@ -4,8 +4,8 @@ use std::time::Instant;
 
 use anyhow::anyhow;
 use clap::Args;
-use growler_results::schema::Versioned;
-use growler_results::test_file::command_line;
+use growler_results::files::schema::Versioned;
+use growler_results::files::test_file::command_line;
 use growler_results::verdict::Verdict;
 use serde_json::{Value, json};
 

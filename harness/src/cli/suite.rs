@@ -4,8 +4,8 @@ use std::path::PathBuf;
 
 use anyhow::anyhow;
 use clap::Args;
-use growler_results::schema::Versioned;
-use growler_results::suite::{Shard, SuiteFile};
+use growler_results::files::schema::Versioned;
+use growler_results::files::suite::{Shard, SuiteFile};
 use growler_results::verdict::Verdict;
 
 use crate::campaign::suite::{self, Overrides, Reports, Seeds};

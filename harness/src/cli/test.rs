@@ -1,9 +1,9 @@
 //! `growler test`: runs one test.
 
 use clap::Args;
-use growler_results::schema::Versioned;
-use growler_results::summary::data::Summary;
+use growler_results::files::schema::Versioned;
 use growler_results::verdict::Verdict;
+use growler_results::views::summary::data::Summary;
 
 use crate::error::{Blame, CommandError};
 use crate::run::{arguments, outlook, run_test};

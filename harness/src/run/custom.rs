@@ -18,7 +18,7 @@ use parking_lot::Mutex;
 use serde_json::{Value, json};
 
 use super::driver::SetUpFailure;
-use crate::judge::model_command::{ModelCommand, Process, START};
+use crate::checking::model_command::{ModelCommand, Process, START};
 use crate::linked::model::{AnyModel, CustomModel, RESERVED};
 use crate::spec::{ClientCommand, PROPOSE, TestSpec, UserClient, check_operations};
 

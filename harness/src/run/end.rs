@@ -1,5 +1,5 @@
 //! The end of a run: the order in which its history is read back, measured, checked and judged, and its files are written.
-//! [`crate::judge`] runs the checks, and `growler_results::judge` decides the verdict.
+//! [`crate::checking`] runs the checks, and `growler_results::judge` decides the verdict.
 //!
 //! The run's *record* is what it leaves besides its history, such as its notes and the events of its nodes. The *alarm* of
 //! `--fail-fast` is a violation that was found while the history grew. A *window* is one of the consecutive runs of a *watch*
@@ -21,7 +21,7 @@ use growler_checker::finding::Note;
 use growler_checker::history::History;
 use growler_checker::sensitivity::ending::keep_blind_ends;
 use growler_checker::verdict::{Check, Report};
-use growler_results::exchanges::ExchangeLog;
+use growler_results::files::exchanges::ExchangeLog;
 use growler_results::judge::{Checked, Judgement, judge_findings};
 use growler_results::verdict::{Reason, Results, Verdict};
 use growler_results::{RecordedRun, RunFolder};
@@ -30,8 +30,8 @@ use self::guard::Guard;
 use super::custom::Custom;
 use super::progress::Progress;
 use super::record::{LoadRecord, Record, interrupted_during};
+use crate::checking::{Checks, Loaded, Pace, baseline, sensitivity};
 use crate::interrupt::Interrupt;
-use crate::judge::{Checks, Loaded, Pace, baseline, sensitivity};
 use crate::spec::TestSpec;
 
 /// The outcome of a run.
@@ -186,7 +186,7 @@ impl Ending {
         let model = spec.workload.model;
         let promise = spec.promise.clone();
         let mut checks = self.context.checks.as_ref()?(&promise);
-        checks.extend(crate::judge::durability(&self.run.test, model, &promise));
+        checks.extend(crate::checking::durability(&self.run.test, model, &promise));
         let strict_indexes = spec.options.bounds.strict_indexes;
         Some(move || Plan::of_checks(model, &promise, checks, history, strict_indexes))
     }
@@ -247,7 +247,8 @@ impl Ending {
         progress.phase("sensitivity", "");
         let loaded = self.loaded;
         let checks = checked.evaluation.reports.iter();
-        let anomalies = |check: &Report| check.findings.iter().map(|finding| finding.anomaly.clone()).collect();
+        let anomalies =
+            |check: &Report| check.findings.iter().map(|finding| finding.anomaly.clone()).collect();
         let found = checks.map(|(name, check)| (name.clone(), anomalies(check))).collect_tree();
         let seed = spec.seeds.stream("sensitivity");
         let long_lags = self.load.long_lags.clone();

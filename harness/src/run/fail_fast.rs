@@ -27,7 +27,7 @@ use parking_lot::Mutex;
 use tokio::sync::{oneshot, watch};
 
 use self::periodic_check::Found;
-use crate::judge::LINEARIZABLE;
+use crate::checking::LINEARIZABLE;
 use crate::spec::TestSpec;
 
 /// The models whose linearizability alarms have the general name [`OF_REGISTERS`], because the final reads may still change the
@@ -283,9 +283,9 @@ pub(crate) fn contradiction(
             result.valid == Validity::Invalid && is_of_key(result) || result.why_undecided().next().is_some()
         }
         // The final checks may report it under another name or key.
-        Some(_) => {
-            checks.values().any(|result| result.valid == Validity::Invalid || result.why_undecided().next().is_some())
-        }
+        Some(_) => checks
+            .values()
+            .any(|result| result.valid == Validity::Invalid || result.why_undecided().next().is_some()),
     };
     let lost = usize::try_from(alarm.index).is_ok_and(|index| index >= events);
     if stands || lost {

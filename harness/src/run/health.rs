@@ -17,7 +17,7 @@ use std::time::Duration;
 
 use growler_checker::history::EventType;
 use growler_clock::Moment;
-use growler_results::test_file::Outage as RecordedOutage;
+use growler_results::files::test_file::Outage as RecordedOutage;
 use parking_lot::Mutex;
 use tokio::sync::watch;
 

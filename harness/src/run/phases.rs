@@ -21,7 +21,7 @@ use growler_checker::finding::{Note, NoteKind};
 use growler_checker::history::Event;
 use growler_nemesis::fault::properties::Property;
 use growler_results::files::phase_kind::PhaseKind;
-use growler_results::test_file::{Pacing, StoppedEarly};
+use growler_results::files::test_file::{Pacing, StoppedEarly};
 use growler_results::verdict::Reason;
 use growler_results::verdict::node_events::{NodeEvent, Time};
 use growler_workloads::descriptor::TableKind;

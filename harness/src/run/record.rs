@@ -12,11 +12,11 @@ use growler_nemesis::scenario::stored_plan::StoredPlan;
 use growler_plan::Plan;
 use growler_results::files::node_records::recoveries;
 use growler_results::files::phase_kind::PhaseKind;
-use growler_results::test_file::TestFile;
+use growler_results::files::test_file::TestFile;
+use growler_results::text::visible::without_secrets;
 use growler_results::verdict::node_events::Time;
 use growler_results::verdict::nodes::{NodeVerdict, judge_nodes};
 use growler_results::verdict::{Cut, Reason, RunEnd, Verdict};
-use growler_results::visible::without_secrets;
 use serde::{Deserialize, Serialize};
 
 use super::fail_fast::Alarm;

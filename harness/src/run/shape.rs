@@ -9,8 +9,8 @@ use growler_plan::Plan;
 use growler_workloads::tables::Tables;
 use growler_workloads::workload::{Mode, Shape};
 
+use crate::checking::terms;
 use crate::clock::RunClock;
-use crate::judge::terms;
 use crate::spec::{Endpoints, TestSpec};
 
 /// The keys, concurrency, seed and read mode of a workload that writes to `tables`.

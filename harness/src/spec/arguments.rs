@@ -14,12 +14,12 @@ use std::time::Duration;
 
 use anyhow::{Context, anyhow, bail};
 use clap::{Arg, ArgAction, Args, Command, FromArgMatches, ValueHint};
-use growler_results::secrets::{REDACTED, redacted};
-use growler_results::test_file::{TestFile, without_output};
+use growler_results::files::test_file::{TestFile, without_output};
 use growler_results::text::redaction::known::masked_field;
 use growler_results::text::redaction::names::holds_secret;
+use growler_results::text::secrets::{REDACTED, redacted};
 use growler_results::text::values::with_decimal_points;
-use growler_results::visible::without_secrets;
+use growler_results::text::visible::without_secrets;
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
 

@@ -8,10 +8,10 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{anyhow, bail, ensure};
 use clap::Args;
-use growler_results::audit::read_as_baseline;
 use growler_results::baseline::Gate;
+use growler_results::files::audit::read_as_baseline;
 use growler_results::files::baseline_file::BaselineFile;
-use growler_results::run::RunError;
+use growler_results::files::run::RunError;
 use growler_workloads::builtin::api::sweep_ids;
 use serde::Serialize;
 use serde_json::{Value, json};

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use clap::Args;
 use growler_checker::promise::{EVENTUAL, can_be_stale};
-use growler_results::test_file::TestFile;
+use growler_results::files::test_file::TestFile;
 
 use super::values::{a_share, duration};
 

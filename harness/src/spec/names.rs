@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 
 use anyhow::anyhow;
 use clap::ValueEnum;
-use growler_results::formats::Format;
+use growler_results::files::formats::Format;
 use growler_workloads::descriptor::Descriptor;
 
 use super::hint::{self, Topic};

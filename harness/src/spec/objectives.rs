@@ -5,8 +5,8 @@
 use anyhow::bail;
 use growler_checker::history::{INDEX_READ, INDEX_STATUS, REPLICA_READ};
 use growler_checker::model::descriptor::ModelKind;
-use growler_results::objective::Objective;
-use growler_results::performance::{Figure, Metric, NEIGHBOUR_GROUPS, Scope};
+use growler_results::analysis::objective::Objective;
+use growler_results::analysis::performance::{Figure, Metric, NEIGHBOUR_GROUPS, Scope};
 use growler_workloads::descriptor::Descriptor;
 use growler_workloads::neighbours;
 

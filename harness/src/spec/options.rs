@@ -8,7 +8,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::Args;
-use growler_results::objective::Objective;
+use growler_results::analysis::objective::Objective;
 use growler_store::node::Style;
 use growler_workloads::builtin::api::LOCAL_SESSIONS;
 use serde::Serialize;

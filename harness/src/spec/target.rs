@@ -18,7 +18,7 @@ use anyhow::bail;
 use growler_checker::collections::collect_tree::CollectTree;
 use growler_nemesis::fault::properties::Property;
 use growler_nemesis::planner::Capabilities;
-use growler_results::test_file::TestFile;
+use growler_results::files::test_file::TestFile;
 use growler_store::bugs::{self, Bug};
 use growler_store::node::{Limits, Style, complete_settings, limits, settings};
 use growler_workloads::descriptor::Descriptor;

@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use clap::builder::{PossibleValue, StringValueParser, TypedValueParser};
 use clap::{Arg, Command};
-use growler_results::objective::Objective;
+use growler_results::analysis::objective::Objective;
 use growler_results::text::values;
 use growler_results::text::values::check_commas;
 use growler_workloads::workload::Popularity;

@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use growler_results::audit::read_as_baseline;
 use growler_results::baseline::Record;
+use growler_results::files::audit::read_as_baseline;
 use growler_results::files::baseline_file::BaselineFile;
 use growler_workloads::builtin::api::sweep_ids;
 use serde_json::{Value, json};

@@ -5,8 +5,10 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use growler_checker::history::History;
-use growler_results::repro::Repro;
-use growler_results::{Results, RunFolder, read_history, report};
+use growler_results::history::read_history;
+use growler_results::views::report;
+use growler_results::views::repro::Repro;
+use growler_results::{Results, RunFolder};
 use growler_workloads::GUARANTEES;
 use growler_workloads::audit::{Attribution, Evidence, attribute};
 use serde_json::Value;

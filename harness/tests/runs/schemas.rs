@@ -14,11 +14,11 @@ use growler_checker::dynamodb::item::Layout;
 use growler_checker::dynamodb::recording::observe;
 use growler_checker::history::{Consistency, Event, EventType, Extra, LazyValue, Number, Process, Reason};
 use growler_nemesis::scenario::stored_plan::StoredPlan;
-use growler_results::audit::Audit;
-use growler_results::comparison::Comparison;
-use growler_results::runs_index::Listing;
-use growler_results::schema::Versioned;
-use growler_results::suite::SuiteFile;
+use growler_results::files::audit::Audit;
+use growler_results::files::schema::Versioned;
+use growler_results::files::suite::SuiteFile;
+use growler_results::views::comparison::Comparison;
+use growler_results::views::runs_index::Listing;
 use growler_results::{Results, TestFile};
 use schemars::JsonSchema;
 use schemars::generate::SchemaSettings;
@@ -121,7 +121,7 @@ fn schemas_are_those_of_the_types_that_are_written() {
         ("results", derived::<Results>("results.json", "docs/reference/interface.md#verdicts")),
         (
             "exchanges",
-            derived::<growler_results::exchanges::ExchangesFile>(
+            derived::<growler_results::files::exchanges::ExchangesFile>(
                 "exchanges.json",
                 "docs/guides/debugging.md#exchanges",
             ),
@@ -130,7 +130,10 @@ fn schemas_are_those_of_the_types_that_are_written() {
         ("audit", derived::<Audit>("audit.json", "docs/reference/interface.md#audits")),
         (
             "app",
-            derived::<growler_results::app::AppFile>("app.json", "docs/reference/interface.md#applications"),
+            derived::<growler_results::files::app::AppFile>(
+                "app.json",
+                "docs/reference/interface.md#applications",
+            ),
         ),
         (
             "baseline",

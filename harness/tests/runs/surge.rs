@@ -3,8 +3,8 @@
 
 use growler_checker::history::{Event, EventType, Number, Process, pair};
 use growler_plan::Plan;
+use growler_results::analysis::objective::{Assessment, Objective, Status};
 use growler_results::judge::{Checked, judge_findings};
-use growler_results::objective::{Assessment, Objective, Status};
 use growler_results::verdict::{Expectations, OpCounts};
 use growler_results::{RecordedRun, Results, TestFile, Verdict};
 use serde_json::{Value, json};

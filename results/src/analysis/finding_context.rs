@@ -26,7 +26,7 @@ use self::undone::Rarity;
 use crate::files::contents::Contents;
 use crate::files::leaders::Tenure;
 use crate::files::phase_kind::PhaseKind;
-use crate::narrative::{Step, tell};
+use crate::text::narrative::{Step, tell};
 use crate::text::visible::visible;
 use crate::text::words::{displayed, duration, join_and, sentence_case};
 use crate::verdict::{Crash, RecoveryMiss, WHOLE};

@@ -44,8 +44,7 @@ pub fn recorded_expectations(test: &TestFile, results: &Results) -> Expectations
 }
 
 fn with_specific_names(mut names: Vec<String>, results: &Results) -> Vec<String> {
-    let found =
-        || results.findings_of_all_checks().map(|finding| finding.anomaly.kind.as_str());
+    let found = || results.findings_of_all_checks().map(|finding| finding.anomaly.kind.as_str());
     let accepted = |specific: &str, name: &str| {
         if found().any(|kind| kind == specific) {
             results.allowed.iter().any(|allowed| allowed == specific)

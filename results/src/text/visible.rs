@@ -21,7 +21,7 @@ const COMMAND: &str = "##[";
 /// Redacts registered secrets. Then escapes control characters, invisible characters and CI commands, which leaves one line.
 ///
 /// ```
-/// use growler_results::visible::visible;
+/// use growler_results::text::visible::visible;
 /// assert_eq!(visible("k\n\u{1b}[2Jverdict: pass"), r"k\n\u001b[2Jverdict: pass");
 /// ```
 #[must_use]

@@ -8,7 +8,7 @@ use growler_checker::anomaly::{MISPLACED_REPLICA, UNDER_REPLICATED};
 use growler_checker::collections::collect_tree::CollectTree;
 use growler_checker::finding::Finding;
 use growler_checker::finding::facts::run::RunFacts;
-use growler_checker::verdict::{Report};
+use growler_checker::verdict::Report;
 use serde::{Deserialize, Serialize};
 
 use super::findings::{run_finding, run_report};

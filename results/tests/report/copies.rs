@@ -7,7 +7,7 @@ use growler_checker::history::{Event, History, HistoryBuilder};
 use growler_checker::verdict::Budget;
 use growler_checker::verdict::interim::Interim;
 use growler_checker::{checks_for, default_promise};
-use growler_results::report;
+use growler_results::views::report;
 use serde_json::json;
 
 use super::section;

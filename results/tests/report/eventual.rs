@@ -20,7 +20,7 @@ use growler_results::{Results, RunFolder};
 use serde_json::{Value, json};
 
 use super::{built, section, support};
-use crate::support::verdicts::{without_facts, checked, results_of};
+use crate::support::verdicts::{checked, results_of, without_facts};
 
 const EVIL: &str = "</script><script>alert(1)</script><img src=x onerror=alert(2)>'\"&amp;";
 

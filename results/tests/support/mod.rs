@@ -13,12 +13,12 @@ use growler_checker::sensitivity::{Sensitivity, Tally};
 use growler_checker::verdict::{Anomaly, Report};
 use growler_plan::Plan;
 use growler_results::RunFolder;
+use growler_results::files::test_file::{PartRecovery, Phase, Recovery, SystemUnderTest, TestFile, Timings};
 use growler_results::judge::Checked;
-use growler_results::test_file::{PartRecovery, Phase, Recovery, SystemUnderTest, TestFile, Timings};
 use growler_results::verdict::{Coverage, Exposure, Results, RunEnd};
 use serde_json::{Value, json};
 
-use self::verdicts::{invalid, checked, outcomes, results_of_run};
+use self::verdicts::{checked, invalid, outcomes, results_of_run};
 
 const MS: u64 = 1_000_000;
 const SECOND: u64 = 1_000 * MS;

@@ -3,7 +3,8 @@
 use std::fs;
 
 use growler_checker::history::Event;
-use growler_results::{Results, RunFolder, report};
+use growler_results::views::report;
+use growler_results::{Results, RunFolder};
 
 /// The report of a directory with only this history and these results. The loader gives the findings the facts that they lack.
 pub(crate) fn page(events: &[Event], results: &Results) -> String {

@@ -1,7 +1,7 @@
 //! Decides verdicts, as the commands do.
 
-use growler_checker::history::Event;
 use growler_checker::finding::{Facts, Finding};
+use growler_checker::history::Event;
 use growler_checker::verdict::{Anomaly, Report, Validity};
 use growler_results::judge::{Checked, judge_findings};
 use growler_results::verdict::outcomes::Outcomes;

@@ -81,12 +81,6 @@ pub enum Limitation {
 }
 
 impl Limitation {
-    /// The limitation that this message names at its end, if any. A stored run may record it only there.
-    #[must_use]
-    pub fn of(message: &str) -> Option<Self> {
-        [Self::NotOffered, Self::Untestable].into_iter().find(|kind| message.ends_with(kind.suffix()))
-    }
-
     fn suffix(self) -> &'static str {
         match self {
             Self::NotOffered => " (not offered)",
@@ -170,17 +164,6 @@ mod tests {
             let failure = Failure::new(row.error, "concurrent requests are not supported");
             assert!(!is_unsupported(&failure), "{failure}");
         }
-    }
-
-    #[test]
-    fn a_message_names_the_limitation_at_its_end() {
-        let prefix = "e cannot run the w workload: why";
-        assert_eq!(Limitation::of(&format!("{prefix} (not offered)")), Some(Limitation::NotOffered));
-        assert_eq!(
-            Limitation::of(&format!("{prefix} (cannot be tested here)")),
-            Some(Limitation::Untestable)
-        );
-        assert_eq!(Limitation::of(prefix), None);
     }
 
     #[test]

@@ -10,7 +10,6 @@ use growler_workloads::dynamodb::{
 };
 use growler_workloads::generator::invocation;
 use growler_workloads::probe::Canary;
-use growler_workloads::set_up::error::Limitation;
 use growler_workloads::tables::{Tables, Tracker};
 use growler_workloads::workload::{Invocation, Mode, Shape, Workload};
 use serde_json::{Value, json};
@@ -179,7 +178,7 @@ async fn a_server_that_ignores_the_request_does_not_offer_the_workload() {
     let refusal = async |workload, quirk| {
         let mut bench = bench(workload, quirk).await;
         let error = bench.set_up().await.unwrap_err();
-        assert_eq!(Limitation::of(&error), Some(Limitation::NotOffered), "{error}");
+        assert!(error.ends_with(" (not offered)"), "{error}");
         bench.tear_down().await.unwrap();
         assert_eq!((bench.regions(), bench.tracker.remaining()), (0, vec![]));
     };

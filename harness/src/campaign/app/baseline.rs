@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use growler_results::files::baseline_file::{BaselineFile, KnownFinding};
-use growler_results::run::RunError;
+use growler_results::files::run::RunError;
 use growler_workloads::deviation::Kind;
 
 use super::finding::Finding;

@@ -9,7 +9,7 @@ mod tests;
 
 use std::collections::HashSet;
 
-use growler_results::app::{AppFailure, CommandResult, ReportedTest, TestOutcome};
+use growler_results::files::app::{AppFailure, CommandResult, ReportedTest, TestOutcome};
 use growler_results::text::redaction::known::masked_command;
 
 use self::frames::{Frame, stack};

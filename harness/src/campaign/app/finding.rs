@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use growler_results::app::{FindingStatus, Tally};
+use growler_results::files::app::{FindingStatus, Tally};
 
 use super::gate::{DeviationCase, Gate, Standing};
 use super::run::Run;

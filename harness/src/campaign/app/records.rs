@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use anyhow::Context;
-use growler_results::app::{
+use growler_results::files::app::{
     AppFailure, AppFile, AppFinding, CallFilter, DeviationRecord, ExchangeRecord, FixedNames, RuleScope,
 };
 use growler_results::text::redaction::supplied::redacted_arguments;

@@ -1,8 +1,8 @@
 //! Finds the secrets in an application's data: the values of attributes whose names suggest one.
 
-use growler_results::app::AppFailure;
-use growler_results::secrets::{REDACTED, is_secret};
+use growler_results::files::app::AppFailure;
 use growler_results::text::redaction::known::{SecretSet, masked_output};
+use growler_results::text::secrets::{REDACTED, is_secret};
 use growler_workloads::deviation::Exchange;
 use serde_json::Value;
 

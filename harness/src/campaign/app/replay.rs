@@ -5,7 +5,7 @@ use std::io::IsTerminal;
 use std::time::Duration;
 
 use anyhow::{Context, bail, ensure};
-use growler_results::app::{AppFile, AppFinding, FindingStatus, Tally};
+use growler_results::files::app::{AppFile, AppFinding, FindingStatus, Tally};
 use growler_results::verdict::Verdict;
 use growler_workloads::deviation::{Policy, Precedent, Rule};
 
@@ -45,7 +45,8 @@ impl Replay {
         let Some(last) = finding.deviations.last() else {
             bail!("this failure had no deviation: the command is flaky")
         };
-        let lacks_secret = |text: &String| file.redacted && text.contains(growler_results::secrets::REDACTED);
+        let lacks_secret =
+            |text: &String| file.redacted && text.contains(growler_results::text::secrets::REDACTED);
         ensure!(
             !file.set_up.as_ref().is_some_and(lacks_secret),
             "the set-up held a secret, which was not stored; pass it in a variable, and run `growler app` again"

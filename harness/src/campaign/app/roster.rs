@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use growler_results::app::{AppFailure, SetAsideTest, Tally};
+use growler_results::files::app::{AppFailure, SetAsideTest, Tally};
 
 use super::run::Run;
 use super::test_report::{Test, TestName};

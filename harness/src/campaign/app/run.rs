@@ -4,7 +4,7 @@ use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use growler_results::app::CommandResult;
+use growler_results::files::app::CommandResult;
 use growler_workloads::deviation::{Applied, Effect, Journal, Rule};
 
 use super::test_report::TestReport;

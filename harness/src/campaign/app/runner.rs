@@ -7,7 +7,7 @@ use std::time::{Duration, Instant, SystemTime};
 
 use anyhow::{Context, anyhow};
 use growler_clock::{Heartbeat, Moment};
-use growler_results::app::{CommandResult, reported_tests};
+use growler_results::files::app::{CommandResult, reported_tests};
 use growler_workloads::deviation::{DeviationProxy, Policy, Precedent};
 use nix::sys::signal::Signal;
 use tokio::process::Command;

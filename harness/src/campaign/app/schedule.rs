@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
 
 use growler_checker::collections::index_sort::IndexSort;
-use growler_results::app::Coverage;
+use growler_results::files::app::Coverage;
 use growler_workloads::deviation::{Effect, Kind, Rule, Shape, Survey, Target};
 use rand::SeedableRng;
 use rand::rngs::ChaCha8Rng;

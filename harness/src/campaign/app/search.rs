@@ -19,7 +19,7 @@ mod trial;
 
 use std::collections::BTreeSet;
 
-use growler_results::app::FindingStatus;
+use growler_results::files::app::FindingStatus;
 use growler_workloads::deviation::Rule;
 
 pub(super) use self::experiment::Experiment;

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
-use growler_results::app::{AppFailure, ReportedTest};
+use growler_results::files::app::{AppFailure, ReportedTest};
 
 /// What passes or fails.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -106,7 +106,7 @@ impl TestReport {
 
 #[cfg(test)]
 mod tests {
-    use growler_results::app::TestOutcome;
+    use growler_results::files::app::TestOutcome;
 
     use super::*;
 

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use growler_results::app::{AppFile, FindingStatus};
+use growler_results::files::app::{AppFile, FindingStatus};
 use growler_results::verdict::Verdict;
 
 use super::gate::DeviationCase;

@@ -5,14 +5,14 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use growler_results::audit::Audit;
 use growler_results::baseline::Record;
+use growler_results::files::audit::Audit;
 use growler_results::files::baseline_file::BaselineFile;
-use growler_results::run::RunError;
+use growler_results::files::run::RunError;
 use growler_results::verdict::Verdict;
 
 use super::outcome::Outcome;
-use crate::judge::baseline::planner_to_record;
+use crate::checking::baseline::planner_to_record;
 
 /// What the runs that can be trusted add to the `given` baseline, for `audit.json`.
 pub(super) fn records(outcomes: &[Outcome], given: Option<&BaselineFile>) -> BTreeMap<String, Record> {

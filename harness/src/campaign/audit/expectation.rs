@@ -1,7 +1,7 @@
 //! Which guarantees an audit must decide: those of `--require`, and those that its baseline has tested.
 
-use growler_results::audit::{Answer, Asked};
 use growler_results::baseline::Changes;
+use growler_results::files::audit::{Answer, Asked};
 use growler_results::verdict::Verdict;
 
 use super::selection::Selection;

@@ -7,7 +7,7 @@ use growler_checker::anomaly::dynamodb::{ATTRIBUTE_NOT_REMOVED, is_specific};
 use growler_checker::collections::index_sort::IndexSort;
 use growler_checker::finding::Severity;
 use growler_checker::sensitivity::is_judged;
-use growler_results::audit::{Answer, Asked, CauseGroup, FindingCount};
+use growler_results::files::audit::{Answer, Asked, CauseGroup, FindingCount};
 use growler_results::verdict::{Exposure, Limitation, Verdict};
 use growler_workloads::audit::Cause;
 

@@ -3,12 +3,14 @@
 use growler_checker::api::{Feature, Kind};
 use growler_checker::finding::Facts;
 use growler_checker::finding::facts::api::ApiFacts;
-use growler_results::audit::Answer::{self, Broken, Kept, NotOffered, NotShown};
 use growler_results::baseline::Changes;
-use growler_results::suite::runs::SuiteRuns;
-use growler_results::suite::{Row, Run, junit, page};
-use growler_results::summary::data::Summary;
-use growler_results::summary::text::Layout;
+use growler_results::files::audit::Answer;
+use growler_results::files::audit::Answer::{Broken, Kept, NotOffered, NotShown};
+use growler_results::files::suite::{Row, Run};
+use growler_results::views::suite::runs::SuiteRuns;
+use growler_results::views::suite::{junit, page};
+use growler_results::views::summary::data::Summary;
+use growler_results::views::summary::text::Layout;
 use growler_workloads::GUARANTEES;
 use serde_json::{Value, json};
 

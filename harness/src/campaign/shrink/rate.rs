@@ -5,7 +5,7 @@
 use std::path::Path;
 
 use anyhow::Context;
-use growler_results::run::read_json;
+use growler_results::files::run::read_json;
 use serde::{Deserialize, Serialize};
 
 use super::search::Tally;

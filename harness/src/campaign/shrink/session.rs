@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::Context;
 use futures_util::future::join_all;
-use growler_results::schema::Versioned;
+use growler_results::files::schema::Versioned;
 use nix::sys::signal::Signal;
 use serde_json::json;
 use tokio::runtime::Runtime;

@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use growler_checker::anomaly::admits;
 use growler_checker::finding::Finding;
 use growler_checker::model::descriptor::ModelKind;
-use growler_results::run::read_json;
-use growler_results::suite::{Row, Run, SuiteFile, SuiteFolder};
+use growler_results::files::run::read_json;
+use growler_results::files::suite::{Row, Run, SuiteFile, SuiteFolder};
 use growler_results::verdict::{Results, Verdict};
 
 use super::record;

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use growler_results::suite::Row;
+use growler_results::files::suite::Row;
 
 use super::Ready;
 use crate::error::{Blame, CommandError};

@@ -4,7 +4,7 @@ use std::fmt;
 
 use anyhow::{Context, bail};
 use growler_checker::collections::index_sort::IndexSort;
-use growler_results::suite::Map;
+use growler_results::files::suite::Map;
 use growler_results::verdict::Verdict;
 use serde::de::{self, MapAccess, SeqAccess, Visitor};
 use serde::{Deserialize, Deserializer};
@@ -122,7 +122,7 @@ impl File {
 
     /// Checks the rules that the types do not enforce.
     fn check(&self, name: &str, text: &str) -> anyhow::Result<()> {
-        growler_results::run::check_name(self.name.get_ref()).with_context(|| {
+        growler_results::files::run::check_name(self.name.get_ref()).with_context(|| {
             format!("{name}:{}: name = {:?}", line_of(text, &self.name), self.name.get_ref())
         })?;
         if self.parallel == 0 {

@@ -11,7 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::bail;
 use growler_checker::collections::collect_tree::CollectTree;
-use growler_results::suite::Row;
+use growler_results::files::suite::Row;
 use serde_json::Value;
 
 use super::file::{File, Options, Test};

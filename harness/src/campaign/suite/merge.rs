@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use anyhow::Context;
-use growler_results::suite::{Merge, Row, Run, SuiteFile, SuiteFolder};
+use growler_results::files::suite::{Merge, Row, Run, SuiteFile, SuiteFolder};
 use growler_results::verdict::Verdict;
 
 use self::shards::StoredShard;

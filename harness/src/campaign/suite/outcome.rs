@@ -4,7 +4,7 @@
 //! outside is an environment error.
 
 use growler_results::Results;
-use growler_results::suite::Run;
+use growler_results::files::suite::Run;
 use growler_results::verdict::Verdict;
 use nix::sys::signal::Signal;
 use serde_json::Value;

@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use growler_checker::finding::NoteKind;
-use growler_results::suite::{Ending, Row, Run, Shard, SuiteFile, count};
-use growler_results::summary::run::minor_notes;
+use growler_results::files::suite::{Ending, Row, Run, Shard, SuiteFile, count};
 use growler_results::verdict::{Results, Verdict};
+use growler_results::views::summary::run::minor_notes;
 use serde_json::Value;
 
 use crate::run::BUILD;

@@ -5,13 +5,14 @@
 use std::fs::File;
 use std::path::{Path, PathBuf};
 
-use growler_results::audit::Audit;
-use growler_results::schema::Versioned;
-use growler_results::suite::runs::SuiteRuns;
-use growler_results::suite::{SuiteFile, SuiteFolder, page};
-use growler_results::summary::data::Summary;
+use growler_results::files::audit::Audit;
+use growler_results::files::schema::Versioned;
+use growler_results::files::suite::{SuiteFile, SuiteFolder};
 use growler_results::text::escape::json_file;
 use growler_results::verdict::Verdict;
+use growler_results::views::suite::page;
+use growler_results::views::suite::runs::SuiteRuns;
+use growler_results::views::summary::data::Summary;
 
 pub(crate) struct Reports {
     pub(crate) suite: SuiteFile,
@@ -51,7 +52,8 @@ impl Reports {
         }
         // It cannot be rewritten, so it comes last.
         let step_summary = std::env::var_os("GITHUB_STEP_SUMMARY").map(PathBuf::from);
-        let appended = growler_results::summary::append_to(step_summary.as_deref(), &self.summary.markdown());
+        let appended =
+            growler_results::views::summary::append_to(step_summary.as_deref(), &self.summary.markdown());
         self.errors.extend(appended.err().map(|e| e.to_string()));
         if self.count_errors() {
             self.write_all(&runs);

@@ -12,7 +12,7 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, anyhow};
-use growler_results::suite::{SuiteFile, SuiteFolder};
+use growler_results::files::suite::{SuiteFile, SuiteFolder};
 
 use super::{record, salvage};
 use crate::error::{Blame, CommandError};

@@ -13,7 +13,7 @@ use futures_util::future::join_all;
 use growler_checker::collections::collect_tree::CollectTree;
 use growler_checker::verdict::Validity;
 use growler_results::Results;
-use growler_results::suite::{Measured, Row, Run, SuiteFile, SuiteFolder};
+use growler_results::files::suite::{Measured, Row, Run, SuiteFile, SuiteFolder};
 use growler_results::verdict::Verdict;
 use nix::sys::signal::Signal;
 use serde_json::{Value, json};

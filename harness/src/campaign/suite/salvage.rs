@@ -6,8 +6,8 @@
 use std::path::{Component, Path, PathBuf};
 
 use growler_checker::verdict::Validity;
-use growler_results::run::read_json;
-use growler_results::suite::{Row, SuiteFolder};
+use growler_results::files::run::read_json;
+use growler_results::files::suite::{Row, SuiteFolder};
 use growler_results::verdict::Verdict;
 use growler_results::{Results, RunFolder};
 use nix::sys::signal::Signal;
@@ -77,7 +77,7 @@ pub(super) fn complete(directory: &Path, outcome: &Outcome) -> anyhow::Result<()
         run.write_json(&run.results_json(), results)?;
     }
     if !is_stored || !run.index_html().exists() {
-        growler_results::report::build(&run)?;
+        growler_results::views::report::build(&run)?;
     }
     Ok(())
 }

@@ -16,9 +16,9 @@ use std::time::{Duration, Instant};
 
 use anyhow::Context;
 use clap::Args;
-use growler_results::schema::Versioned;
+use growler_results::files::schema::Versioned;
 use growler_results::text::redaction::known::{masked, masked_json, masked_output};
-use growler_results::visible::without_secrets;
+use growler_results::text::visible::without_secrets;
 use parking_lot::Mutex;
 use serde_json::Value;
 

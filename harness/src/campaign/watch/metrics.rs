@@ -13,7 +13,7 @@ use std::time::{Duration, SystemTime};
 
 use clap::Args;
 use growler_checker::history::EventType;
-use growler_results::objective::Status;
+use growler_results::analysis::objective::Status;
 use growler_results::verdict::Verdict;
 use parking_lot::Mutex;
 use prometheus_client::metrics::counter::Counter;

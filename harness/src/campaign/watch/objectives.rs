@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use growler_checker::anomaly::{SLO_MISSED, admits};
 use growler_results::analysis::objective::sequential::{Decision, SequentialTest};
-use growler_results::objective::{Objective, Status};
-use growler_results::performance::{Metric, Scope};
+use growler_results::analysis::objective::{Objective, Status};
+use growler_results::analysis::performance::{Metric, Scope};
 use growler_results::verdict::{Results, Verdict};
 
 use super::alarm::Alarm;

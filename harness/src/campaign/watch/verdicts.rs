@@ -4,9 +4,9 @@ use std::path::Path;
 use std::sync::Arc;
 
 use growler_checker::anomaly::SLO_MISSED;
-use growler_results::schema::Versioned;
-use growler_results::summary::data::Summary;
+use growler_results::files::schema::Versioned;
 use growler_results::verdict::{Results, Verdict};
+use growler_results::views::summary::data::Summary;
 use tokio::sync::mpsc::Receiver;
 
 use super::alarm::{Alarm, Evidence};

@@ -5,7 +5,7 @@ use growler_checker::finding::Note;
 use growler_checker::initial::held_at_first;
 use serde_json::Value;
 
-use crate::judge::Loaded;
+use crate::checking::Loaded;
 
 pub(super) fn advice(model: &str, loaded: Loaded) -> Option<Note> {
     let held = match loaded.long() {

@@ -5,12 +5,12 @@ use std::collections::BTreeSet;
 use anyhow::{anyhow, bail};
 use growler_checker::history::Operation;
 use growler_plan::Plan;
+use growler_results::analysis::objective::{Assessment, Objective};
+use growler_results::analysis::performance::{Metric, NEIGHBOUR_GROUPS, Scope};
 use growler_results::history::long::Operations;
-use growler_results::objective::{Assessment, Objective};
-use growler_results::performance::{Metric, NEIGHBOUR_GROUPS, Scope};
 use growler_results::{RecordedRun, TestFile};
 
-use crate::judge::Loaded;
+use crate::checking::Loaded;
 use crate::spec::check_operations;
 
 /// Measures a history's performance and checks it against the `given` objectives, or against the run's if none are given. The

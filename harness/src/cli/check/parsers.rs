@@ -5,7 +5,7 @@ use std::convert::Infallible;
 use growler_results::history::Order;
 use serde_json::Value;
 
-use crate::judge::model_command::ModelCommand;
+use crate::checking::model_command::ModelCommand;
 
 pub(super) fn command(text: &str) -> Result<ModelCommand, &'static str> {
     if text.trim().is_empty() { Err("the command is empty") } else { Ok(ModelCommand::new(text)) }

@@ -13,12 +13,12 @@ use std::process::{Command, Stdio};
 
 use anyhow::Context;
 use growler_checker::finding::Finding;
-use growler_results::run::read_json;
-use growler_results::schema::Versioned;
-use growler_results::suite::runs::SuiteRuns;
-use growler_results::suite::{Run, SuiteFile, SuiteFolder};
-use growler_results::summary::data::Summary;
+use growler_results::files::run::read_json;
+use growler_results::files::schema::Versioned;
+use growler_results::files::suite::{Run, SuiteFile, SuiteFolder};
 use growler_results::verdict::{Results, Verdict};
+use growler_results::views::suite::runs::SuiteRuns;
+use growler_results::views::summary::data::Summary;
 
 use crate::campaign::suite::{add_note, add_results};
 use crate::cli::results::print_summary;

@@ -2,12 +2,12 @@
 
 use growler_results::RecordedRun;
 use growler_results::files::recording::Recording;
-use growler_results::summary::data::Summary;
-use growler_results::test_file::command_line;
+use growler_results::files::test_file::command_line;
 use growler_results::verdict::{Results, Verdict};
+use growler_results::views::summary::data::Summary;
 
 use super::CheckCommand;
-use crate::judge::Loaded;
+use crate::checking::Loaded;
 use crate::memory::MemoryLimit;
 
 impl CheckCommand {

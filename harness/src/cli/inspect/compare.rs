@@ -4,10 +4,11 @@ use std::path::PathBuf;
 
 use clap::Args;
 use growler_results::ReportError;
-use growler_results::comparison::{self, Options};
-use growler_results::performance::Figure;
-use growler_results::schema::Versioned;
+use growler_results::analysis::performance::Figure;
+use growler_results::files::schema::Versioned;
 use growler_results::verdict::Verdict;
+use growler_results::views::comparison;
+use growler_results::views::comparison::Options;
 
 use crate::error::{Blame, CommandError};
 use crate::terminal::{is_verbose, print, print_json, print_lines, print_verdict, warn};

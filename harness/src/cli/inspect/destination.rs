@@ -3,9 +3,9 @@
 use std::path::Path;
 
 use anyhow::bail;
-use growler_results::audit::read_as_baseline;
+use growler_results::files::audit::read_as_baseline;
 use growler_results::files::directory::ResultDirectory;
-use growler_results::run::RunError;
+use growler_results::files::run::RunError;
 
 /// Rejects an output path that is a baseline file (a list of known anomalies), or one of the files that growler keeps in a result
 /// directory. `option` is the name of the command-line option, for the message.

@@ -7,8 +7,9 @@ use std::path::{Path, PathBuf};
 use anyhow::{anyhow, bail};
 use clap::{Args, ValueEnum};
 use growler_checker::history::Event;
-use growler_results::formats::{self, Annotations, ExportError, ExportOptions, Exported, Format};
-use growler_results::run::{RunFolder, make_beside};
+use growler_results::files::formats;
+use growler_results::files::formats::{Annotations, ExportError, ExportOptions, Exported, Format};
+use growler_results::files::run::{RunFolder, make_beside};
 use growler_results::verdict::Verdict;
 
 use crate::error::{Blame, CommandError};

@@ -3,18 +3,18 @@
 use std::path::PathBuf;
 
 use clap::Args;
-use growler_results::app::AppFolder;
 use growler_results::files::directory::ResultDirectory;
 use growler_results::files::recording::Reading;
+use growler_results::files::run::{RunFolder, read_json};
+use growler_results::files::suite::{SuiteFile, SuiteFolder};
 use growler_results::history::limits::Limits;
-use growler_results::run::{RunFolder, read_json};
-use growler_results::suite::runs::SuiteRuns;
-use growler_results::suite::{SuiteFile, SuiteFolder};
-use growler_results::summary::data::Summary;
 use growler_results::verdict::Verdict;
+use growler_results::views::app::AppFolder;
+use growler_results::views::suite::runs::SuiteRuns;
+use growler_results::views::summary::data::Summary;
 
+use crate::checking::reading_progress;
 use crate::error::{Blame, CommandError};
-use crate::judge::reading_progress;
 use crate::memory::MemoryLimit;
 use crate::terminal::say;
 

@@ -9,11 +9,11 @@ use std::path::{Path, PathBuf};
 use anyhow::anyhow;
 use clap::Args;
 use growler_results::files::directory::ResultDirectory;
-use growler_results::repro::Repro;
-use growler_results::repro::suite::SuiteRepro;
-use growler_results::run::RunFolder;
-use growler_results::suite::{SuiteFile, SuiteFolder};
+use growler_results::files::run::RunFolder;
+use growler_results::files::suite::{SuiteFile, SuiteFolder};
 use growler_results::verdict::Verdict;
+use growler_results::views::repro::Repro;
+use growler_results::views::repro::suite::SuiteRepro;
 
 use crate::error::{Blame, CommandError};
 

@@ -8,10 +8,10 @@ use anyhow::anyhow;
 use clap::Args;
 use clap::builder::{PossibleValuesParser, TypedValueParser};
 use growler_results::ReportError;
-use growler_results::run::RunError;
-use growler_results::runs_index::{Listing, PageError, Status};
-use growler_results::schema::Versioned;
+use growler_results::files::run::RunError;
+use growler_results::files::schema::Versioned;
 use growler_results::verdict::Verdict;
+use growler_results::views::runs_index::{Listing, PageError, Status};
 
 use crate::error::{Blame, CommandError};
 use crate::terminal::{print_json, print_lines, say, warn};

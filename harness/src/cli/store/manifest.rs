@@ -5,7 +5,7 @@ use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, bail, ensure};
-use growler_results::run::make_beside;
+use growler_results::files::run::make_beside;
 use growler_results::text::encoding::decode_text;
 use growler_store::node::has_data;
 use serde::{Deserialize, Serialize};

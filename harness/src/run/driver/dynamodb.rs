@@ -38,9 +38,9 @@ pub(crate) use windowed::Windowed;
 
 use self::leader_search::LeaderSearch;
 use super::{Criteria, Driver, PROBE_KEY, Prepared, SetUpFailure};
+use crate::checking::terms;
 use crate::clean::{keep_marking, table_prefix};
 use crate::interrupt::Interrupt;
-use crate::judge::terms;
 use crate::run::driver::adaptation;
 use crate::run::driver::fault_target::WithClients;
 use crate::run::driver::probing::Probing;

@@ -10,8 +10,8 @@ use growler_workloads::builtin::api::sweep_operations;
 use growler_workloads::descriptor::cost::{Cost, Load, Spending, spending};
 use growler_workloads::workload::Mode;
 
+use crate::checking::terms;
 use crate::clock::nanoseconds;
-use crate::judge::terms;
 use crate::run::faults;
 use crate::run::load::{noise, surge};
 use crate::run::shape::is_remote;

@@ -8,7 +8,7 @@ use growler_workloads::descriptor::cost::Footprint;
 use nix::sys::statvfs::statvfs;
 
 use super::estimate::{LATENCY, operations};
-use crate::judge::{needs_whole_history, terms};
+use crate::checking::{needs_whole_history, terms};
 use crate::spec::TestSpec;
 
 /// The footprint assumed for a custom workload, whose values only its client knows. It is about that of `cas-register`.

@@ -14,8 +14,8 @@ use std::time::Duration;
 
 use growler_checker::history::{Event, EventType, Number, Process};
 use growler_plan::{FaultEntry, Plan};
-use growler_results::objective::Objective;
-use growler_results::performance::{Figure, Metric, Scope};
+use growler_results::analysis::objective::Objective;
+use growler_results::analysis::performance::{Figure, Metric, Scope};
 use growler_results::verdict::OPEN_MIN;
 use growler_workloads::builtin::api::REMOTE_SESSIONS;
 use growler_workloads::descriptor::TableKind;

@@ -6,8 +6,8 @@ use growler_results::verdict::{Reason, Verdict};
 use growler_results::{RecordedRun, RunFolder};
 use growler_workloads::dynamodb::is_refusal;
 
+use crate::checking::{Loaded, reading_progress};
 use crate::interrupt::Interrupt;
-use crate::judge::{Loaded, reading_progress};
 use crate::memory::MemoryLimit;
 use crate::run::progress::Progress;
 

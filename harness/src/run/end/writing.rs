@@ -3,11 +3,12 @@
 use std::path::PathBuf;
 
 use growler_checker::history::pair;
-use growler_results::exchanges::{self, ExchangesFile};
+use growler_results::files::exchanges;
+use growler_results::files::exchanges::ExchangesFile;
 use growler_results::files::recording::Recording;
+use growler_results::files::run::RunError;
 use growler_results::files::stored::end::EndFile;
 use growler_results::judge::Judgement;
-use growler_results::run::RunError;
 use growler_results::verdict::{Reason, Results, Verdict};
 
 use super::{Ending, Exchanges};

@@ -12,7 +12,7 @@ use growler_nemesis::scenario::scheduler::ScenarioReport;
 use growler_nemesis::scenario::step::{Scenario, ScenarioOutcome};
 use growler_nemesis::scenario::topology::{Topology, may_have_one_leader};
 use growler_plan::{Change, FaultEntry, FaultOutcome, Plan};
-use growler_results::test_file::Disruptions;
+use growler_results::files::test_file::Disruptions;
 use growler_results::verdict::node_events::{NodeEvent, Time};
 use growler_results::verdict::nodes::failovers::FailoverCount;
 

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use growler_results::test_file::Neighbours;
+use growler_results::files::test_file::Neighbours;
 use growler_store::cells::cell_of_table;
 use growler_workloads::neighbours::{CAPACITY, NAME, NOISY, QUIET};
 use growler_workloads::tables::Tables;

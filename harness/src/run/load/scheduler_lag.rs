@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use growler_results::test_file::Pacing;
+use growler_results::files::test_file::Pacing;
 use tokio::time::Instant;
 
 use super::Load;

@@ -8,9 +8,9 @@ use std::collections::BTreeSet;
 use growler_nemesis::cluster::{ClusterError, ProcessState};
 use growler_nemesis::run::NemesisReport;
 use growler_plan::{FaultOutcome, NOT_REACHED, Plan};
+use growler_results::text::visible::without_secrets;
 use growler_results::verdict::Reason;
 use growler_results::verdict::node_events::{NodeEvent, Period, Time};
-use growler_results::visible::without_secrets;
 use tokio::task::JoinHandle;
 
 use crate::run::{Run, reach};

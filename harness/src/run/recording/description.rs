@@ -5,11 +5,10 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use growler_results::test_file::{Program, TestFile, Timings, without_output};
+use growler_results::files::test_file::{Program, TestFile, Timings, without_output};
 use serde_json::{Map, Value, json};
 
-use crate::spec::ORDERED_WRITES;
-use crate::spec::{PLAN_SCENARIOS, TestSpec, UserClient, stored, stored_text};
+use crate::spec::{ORDERED_WRITES, PLAN_SCENARIOS, TestSpec, UserClient, stored, stored_text};
 
 /// The options that `test.json` omits, because they concern one invocation, not the test. `plan.json` holds the faults of
 /// `--plan`.

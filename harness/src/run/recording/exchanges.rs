@@ -4,7 +4,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use growler_checker::history::Observation;
-use growler_results::exchanges::{ExchangeLog, RawExchange};
+use growler_results::files::exchanges::{ExchangeLog, RawExchange};
 use growler_workloads::Observer;
 use growler_workloads::dynamodb::exchange::Exchange;
 

@@ -14,7 +14,7 @@ use anyhow::{Context, anyhow, bail};
 use growler_checker::history::{Event, EventType, Process};
 use growler_plan::{FaultEntry, FaultOutcome, TOLD};
 use growler_results::history::Recorder;
-use growler_results::secrets::redacted;
+use growler_results::text::secrets::redacted;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use serde_json::json;

@@ -14,7 +14,7 @@ use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
-use growler_results::test_file::{BusyPeriod, OutsideCpu};
+use growler_results::files::test_file::{BusyPeriod, OutsideCpu};
 use growler_results::verdict::node_events::NodeEvent;
 use parking_lot::Mutex;
 

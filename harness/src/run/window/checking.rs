@@ -13,17 +13,17 @@ use std::process::{Output, Stdio};
 use anyhow::Context;
 use growler_checker::history::History;
 use growler_checker::promise::checks_on_terms;
-use growler_results::exchanges;
+use growler_results::files::exchanges;
 use growler_results::files::phase_kind::PhaseKind;
+use growler_results::files::run::RunFolder;
 use growler_results::history::read_history;
-use growler_results::run::RunFolder;
 use growler_results::verdict::{Reason, Results, Verdict};
 use tokio::io::AsyncWriteExt;
 use tokio::process::Command;
 
+use crate::checking::terms;
 use crate::error::{Blame, CommandError};
 use crate::interrupt::Interrupt;
-use crate::judge::terms;
 use crate::run::progress::Progress;
 use crate::run::record::Record;
 use crate::run::{Run, end};
@@ -117,7 +117,7 @@ impl Unchecked {
         let file = exchanges::collect(log, results, history.operations(), &self.record.test.nodes, secrets);
         let Some(file) = file else { return Ok(()) };
         self.folder.write_json(&self.folder.exchanges_json(), &file)?;
-        growler_results::show(&self.folder, &history, None)
+        growler_results::views::render::show(&self.folder, &history, None)
             .into_iter()
             .next()
             .map_or(Ok(()), |e| Err(e.into()))

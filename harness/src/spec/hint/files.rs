@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::anyhow;
 use growler_results::files::directory::ResultDirectory;
-use growler_results::test_file::command_line;
+use growler_results::files::test_file::command_line;
 use toml::de::{DeTable, DeValue};
 
 /// A larger file is not read for a hint.

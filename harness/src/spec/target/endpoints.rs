@@ -4,7 +4,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use anyhow::{Context, anyhow, bail};
-use growler_results::secrets::redacted;
+use growler_results::text::secrets::redacted;
 use growler_workloads::dynamodb::{Endpoint, HttpsProxy, Settings};
 
 use crate::spec::aws::AwsOptions;

@@ -5,7 +5,7 @@
 //! DynamoDB, or the bundled leader store.
 
 use growler_checker::promise::EVENTUAL;
-use growler_results::test_file::TestFile;
+use growler_results::files::test_file::TestFile;
 
 use super::Target;
 use crate::spec::bounds::recorded_ordered_writes;

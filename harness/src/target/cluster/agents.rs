@@ -31,7 +31,7 @@ use growler_nemesis::cluster::lease::{LeaseExpiry, NodeLeases};
 use growler_nemesis::network::proxy::ProxyNetwork;
 use growler_nemesis::platform::server_watch::ServerEnd;
 use growler_plan::NodeName;
-use growler_results::test_file::command_line;
+use growler_results::files::test_file::command_line;
 use growler_results::text::redaction::known::masked_output;
 use parking_lot::Mutex;
 use tokio::sync::OnceCell;

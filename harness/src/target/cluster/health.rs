@@ -23,7 +23,7 @@ use futures_util::future::join_all;
 use growler_clock::{Moment, timeout};
 use growler_nemesis::cluster::{ProcessState, Processes};
 use growler_results::text::redaction::known::masked_output;
-use growler_results::visible::without_secrets;
+use growler_results::text::visible::without_secrets;
 use growler_workloads::dynamodb::Endpoint;
 
 use super::node_state::{NodeState, Unhealthy};

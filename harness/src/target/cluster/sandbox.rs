@@ -18,7 +18,7 @@ use growler_nemesis::process::listeners::expect_listeners;
 use growler_nemesis::process::{LocalProcesses, NodeCommand};
 use growler_plan::NodeName;
 use growler_plan::site::mask_paths_with;
-use growler_results::secrets::redacted;
+use growler_results::text::secrets::redacted;
 
 use crate::mechanism::Mechanism;
 

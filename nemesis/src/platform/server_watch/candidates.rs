@@ -92,12 +92,16 @@ impl Candidates {
         let on_port = || sockets.iter().filter(|socket| Some(socket.local_address.port()) == port);
         // Nodes may have the same port on different addresses.
         let is_anothers = |socket: &TcpNetEntry| {
-            found.is_none() && on_port().any(|other| other.state == TcpState::Listen && other.local_address == socket.local_address)
+            found.is_none()
+                && on_port().any(|other| {
+                    other.state == TcpState::Listen && other.local_address == socket.local_address
+                })
         };
         let clients: BTreeSet<_> = on_port().map(|socket| socket.remote_address).collect();
         let [older, newer] = self.clients.take().unwrap_or_else(|| [clients.clone(), clients.clone()]);
-        let has_served = on_port()
-            .any(|socket| is_closed(socket) && !older.contains(&socket.remote_address) && !is_anothers(socket));
+        let has_served = on_port().any(|socket| {
+            is_closed(socket) && !older.contains(&socket.remote_address) && !is_anothers(socket)
+        });
         self.clients = Some([if ended.is_empty() { newer } else { clients.clone() }, clients]);
 
         for Ended { mut process, survivors } in ended {

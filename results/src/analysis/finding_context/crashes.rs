@@ -10,7 +10,7 @@ use growler_plan::FaultEntry;
 use super::RECENT_NS;
 use super::moment::element_reads;
 use crate::files::contents::Contents;
-use crate::narrative::Step;
+use crate::text::narrative::Step;
 use crate::text::words::{displayed, join_and, seconds};
 use crate::verdict::Crash;
 

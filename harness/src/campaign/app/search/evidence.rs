@@ -8,7 +8,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
-use growler_results::app::{FindingStatus, Tally};
+use growler_results::files::app::{FindingStatus, Tally};
 use growler_workloads::deviation::{Applied, Rule, load};
 
 use super::super::batch::{RETRIES_TOLERATED, Retries, causes_retry};

@@ -2,7 +2,7 @@
 //!
 //! A few failures in a row are good evidence only if the test otherwise passes, and that shows only over many runs.
 
-use growler_results::app::FindingStatus;
+use growler_results::files::app::FindingStatus;
 
 use super::super::finding::Finding;
 use super::super::gate::Gate;

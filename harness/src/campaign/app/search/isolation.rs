@@ -6,7 +6,7 @@
 
 use std::collections::BTreeSet;
 
-use growler_results::app::{FindingStatus, Tally};
+use growler_results::files::app::{FindingStatus, Tally};
 use growler_workloads::deviation::{Effect, Rule, load};
 
 use super::super::batch::{RETRIES_TOLERATED, causes_retry};

@@ -5,7 +5,7 @@
 
 use std::collections::BTreeSet;
 
-use growler_results::app::{FindingStatus, Tally};
+use growler_results::files::app::{FindingStatus, Tally};
 use growler_workloads::deviation::Rule;
 
 use super::super::finding::Finding;

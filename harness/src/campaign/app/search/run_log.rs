@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
-use growler_results::app::Tally;
+use growler_results::files::app::Tally;
 use growler_workloads::deviation::Rule;
 
 use super::super::gate::{DeviationCase, is_variant};

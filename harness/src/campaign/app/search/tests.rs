@@ -3,7 +3,7 @@
 use std::ops::Range;
 use std::time::Duration;
 
-use growler_results::app::AppFile;
+use growler_results::files::app::AppFile;
 use growler_results::verdict::Verdict;
 use growler_workloads::deviation::Effect;
 use rand::rngs::ChaCha8Rng;

@@ -1,11 +1,10 @@
 //! Copies the files of a run from its shard into the merged suite.
 
-use std::fs;
-use std::io;
 use std::path::{Path, PathBuf};
+use std::{fs, io};
 
 use anyhow::Context;
-use growler_results::suite::{Run, SuiteFolder};
+use growler_results::files::suite::{Run, SuiteFolder};
 
 /// Copies a run's directory, log and measurements, and points the record at the copies. Returns whether its directory
 /// was missing, which an artifact may leave out.

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, bail, ensure};
 use growler_results::files::directory::ResultDirectory;
-use growler_results::suite::{Shard, SuiteFile, SuiteFolder};
+use growler_results::files::suite::{Shard, SuiteFile, SuiteFolder};
 use growler_results::verdict::Verdict;
 
 use crate::campaign::suite::record;

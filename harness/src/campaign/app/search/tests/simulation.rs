@@ -4,7 +4,7 @@ use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use growler_results::app::{AppFailure, Coverage, FindingStatus, SetAsideTest};
+use growler_results::files::app::{AppFailure, Coverage, FindingStatus, SetAsideTest};
 use growler_workloads::deviation::{Applied, CallRecord, Effect, Kind, Matcher, Outline, Rule, Survey};
 use rand::rngs::ChaCha8Rng;
 use rand::seq::SliceRandom;

@@ -1,0 +1,463 @@
+//! The findings: each one's name, its meaning, why it is forbidden, and its counterexample as text and diagrams.
+//!
+//! Each finding has an anchor by its number (`#finding-3`), and each operation by its index (`#op-46397`). The sentences of
+//! a counterexample are not shortened. Allowed findings come last. The first findings are shown in full, and the others
+//! briefly, since a run can have thousands.
+//!
+//! A finding's *kind* is the name of its anomaly. An *incident* is a period of the run in which findings cluster.
+
+use std::collections::BTreeSet;
+
+use growler_checker::collections::index_sort::IndexSort;
+use growler_checker::finding::Finding;
+use growler_checker::verdict::collector::KEPT as FINDINGS_KEPT;
+use growler_checker::verdict::{Anomaly, Dropped, Facet, Precedence};
+use serde::Serialize;
+use serde_json::Value;
+
+use super::axis::{Axis, Interval};
+use super::cause::{Cause, cause};
+use super::diagram::{self, Diagram, Subject};
+use super::exchanges;
+use super::picture::{Picture, draw};
+use super::replicas::{Replicas, replicas};
+use crate::analysis::finding_context::Situation;
+use crate::analysis::incidents::{Incident, Incidents, has_incidents};
+use crate::analysis::{common_traits, meaning};
+use crate::files::contents::Contents;
+use crate::text::narrative::api::ApiStory;
+use crate::text::narrative::{STEPS_MAX, Step, Story, tell};
+use crate::text::proof::shown_proof;
+use crate::text::visible::visible;
+use crate::text::words::{grouped, join_and, sentence_case};
+use crate::verdict::Results;
+
+/// How many findings are shown in full. The first of each kind comes before the second of any.
+const DETAILED_MAX: usize = 40;
+
+/// The most findings that get a picture of their operations. Each picture takes about 5 kB.
+const PICTURED_MAX: usize = 300;
+
+/// The most findings that the report lists. With more, it would take many seconds to open.
+const LISTED_MAX: usize = 3_000;
+
+/// The most incidents by which findings are grouped. With more, a list by name is easier to read.
+const INCIDENTS_MAX: usize = 20;
+
+#[derive(Debug, Serialize)]
+pub(super) struct Findings {
+    groups: Vec<Group>,
+    detailed_max: usize,
+    /// The most findings of one anomaly that are marked on the time axis.
+    marked_max: u64,
+    /// How many findings are only in `results.json`.
+    unlisted: usize,
+    /// How many findings the checks counted, but `results.json` does not list.
+    only_counted: u64,
+    /// What the findings have in common.
+    common_traits: Option<String>,
+}
+
+impl Findings {
+    fn all(&self) -> impl Iterator<Item = &Entry> {
+        self.groups.iter().flat_map(|group| &group.findings)
+    }
+
+    /// How many findings are on the page.
+    pub(super) fn count(&self) -> usize {
+        self.all().count()
+    }
+
+    /// Whether any finding has a diagram of what each replica held for its key.
+    pub(super) fn show_replicas(&self) -> bool {
+        self.all().any(|finding| finding.replicas.is_some())
+    }
+
+    /// The number, kind and period of each finding that has a time, in the order of their numbers.
+    pub(super) fn periods(&self) -> Vec<(usize, &str, Period)> {
+        let timed = self.all().filter_map(|one| Some((one.number, one.kind.as_str(), one.period?)));
+        let mut periods: Vec<_> = timed.collect();
+        periods.index_sort_by_key(|(number, ..)| *number);
+        periods
+    }
+}
+
+/// The time span of a finding, and its position on the time axis.
+#[derive(Debug, Clone, Copy, Serialize)]
+pub(super) struct Period {
+    pub(super) from_ns: u64,
+    pub(super) to_ns: u64,
+    pub(super) interval: Interval,
+}
+
+/// The findings of one kind, or of one incident.
+#[derive(Debug, Serialize)]
+struct Group {
+    incident: Option<IncidentHeading>,
+    /// How many the checks counted.
+    count: usize,
+    /// How many of them `results.json` lists.
+    listed: usize,
+    /// The findings on the page, the simplest first. Never empty.
+    findings: Vec<Entry>,
+}
+
+#[derive(Debug, Serialize)]
+struct IncidentHeading {
+    /// From 1, in the order of time.
+    number: usize,
+    from_ns: u64,
+    to_ns: u64,
+    /// Each name among its findings, with their number.
+    kinds: Vec<(String, usize)>,
+}
+
+/// A finding as the page shows it.
+#[derive(Debug, Default, Serialize)]
+struct Entry {
+    /// Its number on the page, from 1, which is also its anchor.
+    number: usize,
+    kind: String,
+    key: Option<String>,
+    explanation: String,
+    period: Option<Period>,
+    /// The period with the operations that are shown for context.
+    surroundings: Option<Interval>,
+    /// The faults and leaders at the time of the finding, in one line without a full stop.
+    situation: String,
+    /// What the nodes' disks had lost, in sentences without a full stop.
+    undone: Vec<String>,
+    /// The indexes of the operations in the proof.
+    operations: Vec<u64>,
+    /// The operation with the wrong response.
+    wrong: Option<u64>,
+    /// The `growler repro` command for it.
+    command: Option<String>,
+    /// The `growler shrink` command, if it came after a fault.
+    shrink: Option<String>,
+    /// For a finding of the check `api`, the headline of its counterexample, which the diagram shows in full.
+    headline: Option<String>,
+    is_dated_closely: bool,
+    /// How many wrong responses it explains.
+    count: u64,
+    /// The other causes that fit.
+    also_fits: String,
+    /// If the finding cites no operations, the explanations of the other such findings of the same anomaly.
+    others: Vec<String>,
+    /// What its name means, in a few words and in full.
+    title: &'static str,
+    meaning: &'static str,
+    /// Why it is forbidden.
+    forbidden: String,
+    /// Whether the finding does not fail the run, because it is allowed or expected, or the baseline accepts it.
+    allowed: bool,
+    /// `allowed`, or how it compares with the baseline.
+    label: Option<&'static str>,
+    /// The cycle of precedences in the counterexample, as sentences.
+    circle: Vec<String>,
+    steps: Vec<StepRow>,
+    omitted: usize,
+    /// The observations that were excluded so that the rest could be checked.
+    dropped: String,
+    /// The diagram for its kind. With one, the timeline of operations starts collapsed.
+    diagram: Option<Diagram>,
+    picture: Option<Picture>,
+    /// The replicas of the key, if the anomaly is about them. They replace the picture.
+    replicas: Option<Replicas>,
+    cause: Option<Cause>,
+    exchanges: Option<exchanges::Section>,
+}
+
+#[derive(Debug, Serialize)]
+struct StepRow {
+    index: u64,
+    /// Whether this is the page's first row for the operation, which gets its anchor.
+    first: bool,
+    start_ns: u64,
+    sentence: String,
+    /// Why it is shown, if it is not part of the proof.
+    purpose: Option<String>,
+    outcome: &'static str,
+}
+
+/// The findings on the page, in the order of their numbers, and the number of those that do not fit. Findings of one name that
+/// cite no operations count as one.
+pub(super) fn numbered<'c>(contents: &'c Contents<'_>) -> (Vec<&'c Finding>, usize) {
+    let mut all = contents.results.iter().flat_map(Results::numbered);
+    let listed = all.by_ref().take(LISTED_MAX).collect();
+    (listed, all.count())
+}
+
+pub(super) fn findings(
+    contents: &Contents<'_>,
+    listed: &[&Finding],
+    unlisted: usize,
+    folder: &str,
+    axis: Axis,
+) -> Findings {
+    let mut seen = BTreeSet::new();
+    let all = listed.iter().zip(1..).map(|(&finding, number)| {
+        let situation = Situation::of(contents, finding, number <= DETAILED_MAX);
+        let mut entry = brief(contents, finding, situation.as_ref(), axis);
+        entry.number = number;
+        entry.command = exchanges::command(contents, folder, number);
+        if situation.as_ref().is_some_and(Situation::follows_fault) {
+            entry.shrink = contents.shrink_line(folder, finding.name());
+        }
+        if number <= PICTURED_MAX {
+            let details = &contents.details(finding, number <= DETAILED_MAX);
+            let subject = Subject { finding, details, contents };
+            if number <= DETAILED_MAX {
+                entry = detailed(entry, subject, situation.as_ref(), axis, &mut seen);
+            } else {
+                entry.picture = picture(subject, axis);
+            }
+        }
+        entry
+    });
+
+    let (in_incidents, others): (Vec<_>, Vec<_>) = all.partition(Entry::belongs_to_incident);
+    let mut groups = match incidents_of(&in_incidents).filter(|_| has_incidents(contents)) {
+        Some(incidents) => {
+            let names = in_incidents.iter().map(|finding| finding.kind.clone()).collect();
+            Vec::from_iter(by_incident(in_incidents, &incidents).chain(by_kind(contents, others, names)))
+        }
+        None => by_kind(contents, in_incidents.into_iter().chain(others).collect(), BTreeSet::new()),
+    };
+    groups.sort_by_key(|group| group.findings[0].number);
+
+    let total = contents
+        .results
+        .iter()
+        .flat_map(Results::totals)
+        .map(|(_, total)| total)
+        .fold(0, u64::saturating_add);
+    Findings {
+        only_counted: total.saturating_sub(contents.findings().len() as u64),
+        groups,
+        detailed_max: DETAILED_MAX,
+        marked_max: FINDINGS_KEPT,
+        unlisted,
+        common_traits: common_traits::sentence(contents),
+    }
+}
+
+impl Entry {
+    fn belongs_to_incident(&self) -> bool {
+        self.period.is_some() && !self.allowed && self.is_dated_closely
+    }
+
+    fn incident_index(&self, incidents: &Incidents) -> usize {
+        self.period.map_or(0, |period| incidents.index_at(period.from_ns))
+    }
+}
+
+/// Clusters the findings into incidents by time. `None` if a list by kind is easier to read: there are more than
+/// `INCIDENTS_MAX` incidents, or none has findings of several kinds.
+fn incidents_of(findings: &[Entry]) -> Option<Incidents> {
+    let periods = findings.iter().filter_map(|finding| finding.period);
+    let incidents = Incidents::of(periods.map(|period| (period.from_ns, period.to_ns)));
+
+    let count = incidents.all().len();
+    let names = BTreeSet::from_iter(
+        findings.iter().map(|finding| (finding.incident_index(&incidents), &finding.kind)),
+    );
+    (count <= INCIDENTS_MAX && names.len() > count).then_some(incidents)
+}
+
+fn by_incident(findings: Vec<Entry>, incidents: &Incidents) -> impl Iterator<Item = Group> {
+    let parts = grouped(findings.into_iter().map(|finding| (finding.incident_index(incidents), finding)));
+    parts.into_iter().map(|(index, members)| {
+        let Incident { from_ns, to_ns } = incidents.all()[index];
+        let kinds = grouped(members.iter().map(|finding| (&finding.kind, ())));
+        let kinds = kinds.into_iter().map(|(kind, all)| (kind.clone(), all.len())).collect();
+
+        let incident = Some(IncidentHeading { number: index + 1, from_ns, to_ns, kinds });
+        Group { incident, count: members.len(), listed: members.len(), findings: members }
+    })
+}
+
+/// Groups the findings by kind and label (such as `allowed`), each group in the order of their numbers. `in_incidents`
+/// has the kinds of the findings that are listed under an incident instead.
+fn by_kind(contents: &Contents<'_>, mut findings: Vec<Entry>, in_incidents: BTreeSet<String>) -> Vec<Group> {
+    findings.sort_by_key(|finding| finding.number);
+    let parts = grouped(findings.into_iter().map(|finding| ((finding.kind.clone(), finding.label), finding)));
+    let kinds: Vec<String> = parts.iter().map(|((kind, _), _)| kind.clone()).chain(in_incidents).collect();
+
+    let mut groups = Vec::new();
+    for ((kind, _), alike) in parts {
+        // Incidents, or a baseline's new and known findings, may divide one name.
+        let is_divided = kinds.iter().filter(|other| **other == kind).count() > 1;
+        let (count, listed) = if is_divided { (alike.len(), alike.len()) } else { counts(contents, &kind) };
+        groups.push(Group { incident: None, count, listed, findings: alike });
+    }
+    groups
+}
+
+/// How many findings are named `kind`, and how many of them `results.json` lists. The first number is `usize::MAX` if the
+/// results have no total for that name.
+fn counts(contents: &Contents<'_>, kind: &str) -> (usize, usize) {
+    let mut totals = contents.results.iter().flat_map(Results::totals);
+    let total = totals.find(|(name, _)| *name == kind).and_then(|(_, total)| usize::try_from(total).ok());
+    (total.unwrap_or(usize::MAX), contents.findings().iter().filter(|one| one.name() == kind).count())
+}
+
+/// The explanations of the other findings of `first`'s kind that cite no operations, which are shown as part of `first`.
+/// Empty if `first` cites operations.
+fn other_explanations(contents: &Contents<'_>, first: &Anomaly) -> Vec<String> {
+    if !first.ops.is_empty() {
+        return Vec::new();
+    }
+
+    let all = contents.findings().iter().map(|other| &other.anomaly);
+    let alike = all.filter(|other| other.ops.is_empty() && other.kind == first.kind);
+    alike.skip(1).map(|other| other.explanation.clone()).collect()
+}
+
+/// Builds the fields that every finding has, even one that is not shown in full.
+fn brief(contents: &Contents<'_>, finding: &Finding, situation: Option<&Situation<'_>>, axis: Axis) -> Entry {
+    let Finding { check, anomaly, facts, .. } = finding;
+    let standing = contents.results.as_ref().map(|results| results.standing(finding)).unwrap_or_default();
+    let surroundings = situation.map(|situation| situation.surroundings);
+    let span = situation.map(|situation| situation.span);
+
+    Entry {
+        kind: anomaly.kind.clone(),
+        key: anomaly.key.as_ref().map(|key| visible(&key.to_string()).into_owned()),
+        explanation: anomaly.explanation.clone(),
+        is_dated_closely: situation.is_some_and(|situation| situation.is_dated_closely(facts)),
+        period: span.filter(|_| contents.has_times()).map(|(from_ns, to_ns)| Period {
+            from_ns,
+            to_ns,
+            interval: axis.interval(from_ns, to_ns),
+        }),
+        surroundings: surroundings.map(|(from_ns, to_ns)| axis.interval(from_ns, to_ns)),
+        situation: situation.map(Situation::summary).unwrap_or_default(),
+        undone: situation
+            .iter()
+            .flat_map(|situation| situation.undone(contents))
+            .map(|text| sentence_case(&text))
+            .collect(),
+        operations: shown_proof(anomaly).to_vec(),
+        wrong: contents.details(finding, false).wrong,
+        others: other_explanations(contents, anomaly),
+        title: meaning::title(&anomaly.kind),
+        meaning: meaning::of(&anomaly.kind),
+        forbidden: meaning::forbidden(check, contents.promise()),
+        allowed: standing.is_accepted(),
+        label: standing.label(),
+        ..Entry::default()
+    }
+}
+
+/// Completes `brief` with the diagrams, operations, node logs and recorded requests of a finding that is shown in full.
+/// `seen` holds the indexes of the operations that already have a row in the report, and is updated.
+fn detailed<'c>(
+    brief: Entry,
+    subject: Subject<'c>,
+    situation: Option<&Situation<'c>>,
+    axis: Axis,
+    seen: &mut BTreeSet<u64>,
+) -> Entry {
+    let Subject { finding, contents, .. } = subject;
+    let Finding { anomaly, facts, .. } = finding;
+    let story = tell(anomaly, contents.operations, contents.plan.as_ref(), axis.run_ns);
+    let replicas = replicas(subject, axis.run_ns);
+    let surroundings = situation.map(|situation| {
+        // The picture of the replicas reaches back to an earlier operation.
+        let (from, to) = situation.surroundings;
+        axis.interval(replicas.as_ref().map_or(from, |replicas| replicas.since_ns.min(from)), to)
+    });
+
+    let needs_steps = replicas.as_ref().is_none_or(|replicas| !replicas.tells_all);
+    let steps = story.iter().filter(|_| needs_steps);
+    let steps = steps.flat_map(|story| story.steps.iter().map(move |step| (story, step)));
+    let headline = ApiStory::of(facts).map(|story| story.headline);
+    Entry {
+        diagram: diagram::draw(subject),
+        exchanges: exchanges::section(contents, brief.number, anomaly, headline.is_none()),
+        count: finding.count,
+        also_fits: join_and(&finding.also_fits, "or"),
+        circle: anomaly.cycle.iter().map(precedence).collect(),
+        steps: steps.map(|(story, step)| step_row(story, step, seen)).collect(),
+        omitted: story.as_ref().map_or(0, |story| story.omitted),
+        dropped: all_set_aside(&anomaly.dropped),
+        surroundings,
+        cause: situation.filter(|_| brief.period.is_some()).map(|situation| cause(contents, situation)),
+        picture: replicas.is_none().then(|| picture(subject, axis)).flatten(),
+        replicas,
+        headline,
+        ..brief
+    }
+}
+
+/// The picture of a finding's operations. `None` if there are too many, and for a finding of the check `api`, whose
+/// requests come from one client and need no lanes.
+fn picture(subject: Subject<'_>, axis: Axis) -> Option<Picture> {
+    let Subject { finding, details, contents } = subject;
+    let Finding { anomaly, facts, .. } = finding;
+    // `tell` truncates a long context at its end, so the wrong response goes first.
+    let others = anomaly.context.iter().copied().filter(|&index| Some(index) != details.wrong);
+    let others = others.filter(|&index| !is_long_after(contents, index, details.wrong));
+    let shown = Anomaly {
+        context: details.wrong.into_iter().chain(others).collect(),
+        ..Anomaly::claim(&anomaly.kind, shown_proof(anomaly))
+    };
+
+    let story = tell(&shown, contents.operations, contents.plan.as_ref(), axis.run_ns)?;
+    (ApiStory::of(facts).is_none() && story.steps.len() <= STEPS_MAX)
+        .then(|| draw(&story, anomaly, facts, details, axis.run_ns))
+}
+
+/// Whether operation `index` began more than 10 s after the wrong one. Drawing it would fill the picture with the
+/// faults in between.
+fn is_long_after(contents: &Contents<'_>, index: u64, wrong: Option<u64>) -> bool {
+    const LONG_NS: u64 = 10_000_000_000;
+
+    let start_ns = |index| Some(contents.operation(index)?.start_ns());
+    start_ns(index)
+        .zip(wrong.and_then(start_ns))
+        .is_some_and(|(own, wrong)| own.saturating_sub(wrong) > LONG_NS)
+}
+
+fn step_row(story: &Story<'_>, step: &Step<'_>, seen: &mut BTreeSet<u64>) -> StepRow {
+    let index = step.op.invocation.index;
+    StepRow {
+        index,
+        first: seen.insert(index),
+        start_ns: step.op.start_ns(),
+        sentence: step.sentence(),
+        purpose: story.purpose(step),
+        outcome: step.op.outcome().name(),
+    }
+}
+
+/// A sentence saying that a register held one value before another, with the two operations whose timing proves it.
+fn precedence(two: &Precedence) -> String {
+    let Precedence { before, after, ended, began } = two;
+    format!("{before} preceded {after}: operation {ended} completed before {began} started")
+}
+
+/// Describes the first few observations that the check excluded, and counts the others.
+fn all_set_aside(dropped: &[Dropped]) -> String {
+    const LISTED: usize = 8;
+    let mut parts: Vec<String> = dropped.iter().take(LISTED).map(set_aside).collect();
+    parts.extend((dropped.len() > LISTED).then(|| format!("{} more", dropped.len() - LISTED)));
+    join_and(&parts, "and")
+}
+
+/// Describes an observation that was excluded so that the rest of the object could be checked.
+fn set_aside(dropped: &Dropped) -> String {
+    let about = dropped.about.iter().map(Value::to_string).collect::<Vec<_>>();
+    let about = if about.is_empty() { String::new() } else { format!(" of {}", join_and(&about, "and")) };
+    match (dropped.op, dropped.facet) {
+        (Some(op), Facet::Reads) => format!("what operation {op} read{about}"),
+        (Some(op), Facet::Conditions) => format!("the outcome of the condition of operation {op}"),
+        (Some(op), Facet::Images) => format!("the old value that operation {op} returned"),
+        (Some(op), Facet::Acknowledgements) => format!("the response to operation {op}"),
+        (None, Facet::Reads) => "all its other reads".to_owned(),
+        (None, Facet::Conditions) => "the outcomes of all its other conditions".to_owned(),
+        (None, Facet::Images) => "all other returned old values".to_owned(),
+        (None, Facet::Acknowledgements) => "the responses to all its other writes".to_owned(),
+    }
+}
