@@ -8,18 +8,18 @@
 //! - every response matches the state at its position, starting from the initial state.
 //!
 //! That takes one pass. [`replay`] does it for the jobs of a register, as the engines see them; [`explains`]
-//! for a recorded history; [`replay_with`] for any [`Model`].
+//! for a recorded history.
 //!
 //! A *job* is an operation with the interval in which it must (*required*) or may (*optional*) take effect.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::HashMap;
 
 use serde_json::Value;
 
 use super::register_semantics::{Effect, recorded};
 use crate::history::{Moment, Operation, Outcome};
 use crate::specification::register::{ABSENT, Need, RegisterOp};
-use crate::specification::{END, Job, JobId, Model};
+use crate::specification::{END, Job, JobId};
 
 /// Why an order is not a linearization. Jobs are named by position, and operations of a history by invocation `index`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
@@ -78,29 +78,6 @@ pub fn replay(jobs: &[Job<RegisterOp>], order: &[JobId]) -> Result<(), OrderFaul
             return Err(OrderFault::Unexplained { name: name_of(id) });
         }
         state = set.unwrap_or(state);
-    }
-    Ok(())
-}
-
-/// Whether `order` is a linearization of an object of this model. Every state that the
-/// model allows is followed.
-///
-/// # Errors
-///
-/// The first thing that is wrong.
-pub(crate) fn replay_with<M: Model>(
-    model: &M,
-    jobs: &[Job<M::Op>],
-    order: &[JobId],
-) -> Result<(), OrderFault> {
-    in_time(jobs, order)?;
-    let mut states = HashSet::from([model.initial()]);
-    for &id in order {
-        let op = &jobs[usize::from(id)].op;
-        states = states.iter().flat_map(|state| model.step(state, op)).collect();
-        if states.is_empty() {
-            return Err(OrderFault::Unexplained { name: name_of(id) });
-        }
     }
     Ok(())
 }
@@ -177,11 +154,28 @@ impl OrderFault {
 
 #[cfg(test)]
 mod tests {
+    use std::collections::HashSet;
+
     use serde_json::json;
 
     use super::*;
     use crate::history::{HistoryBuilder, pair};
+    use crate::specification::Model;
     use crate::specification::register::{Register, Symbol};
+
+    /// Like `replay`, but follows every state that `model` allows.
+    fn replay_with<M: Model>(model: &M, jobs: &[Job<M::Op>], order: &[JobId]) -> Result<(), OrderFault> {
+        in_time(jobs, order)?;
+        let mut states = HashSet::from([model.initial()]);
+        for &id in order {
+            let op = &jobs[usize::from(id)].op;
+            states = states.iter().flat_map(|state| model.step(state, op)).collect();
+            if states.is_empty() {
+                return Err(OrderFault::Unexplained { name: name_of(id) });
+            }
+        }
+        Ok(())
+    }
 
     fn write(value: Symbol, call: u32, ret: u32) -> Job<RegisterOp> {
         let op = RegisterOp { need: Need::Any, set: Some(value) };
@@ -223,6 +217,7 @@ mod tests {
     #[test]
     fn wrong_orders_do_not() {
         use OrderFault::{Missing, OutOfTime, Stranger, Twice, Unexplained};
+
         assert_eq!(both(&jobs(), &[1, 0]), Err(Missing { name: 2 }));
         assert_eq!(both(&jobs(), &[1, 0, 0, 2]), Err(Twice { name: 0 }));
         assert_eq!(both(&jobs(), &[1, 0, 2, 7]), Err(Stranger { name: 7 }));

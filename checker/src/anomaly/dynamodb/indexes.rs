@@ -1,7 +1,7 @@
 //! Anomalies of secondary indexes.
 
 use crate::anomaly::descriptor::anomalies;
-use crate::anomaly::{expected};
+use crate::anomaly::expected;
 
 const ONE_ENTRY_PER_ITEM: &str = "An index has one current entry for each item that has its key attributes, and no \
     others. A strongly consistent read of a local index shows this at once; a global index converges to it.";
