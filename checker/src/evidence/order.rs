@@ -160,7 +160,22 @@ mod tests {
 
     use super::*;
     use crate::history::{HistoryBuilder, pair};
+    use crate::specification::Model;
     use crate::specification::register::{Register, Symbol};
+
+    /// Like `replay`, but follows every state that `model` allows.
+    fn replay_with<M: Model>(model: &M, jobs: &[Job<M::Op>], order: &[JobId]) -> Result<(), OrderFault> {
+        in_time(jobs, order)?;
+        let mut states = HashSet::from([model.initial()]);
+        for &id in order {
+            let op = &jobs[usize::from(id)].op;
+            states = states.iter().flat_map(|state| model.step(state, op)).collect();
+            if states.is_empty() {
+                return Err(OrderFault::Unexplained { name: name_of(id) });
+            }
+        }
+        Ok(())
+    }
 
     fn write(value: Symbol, call: u32, ret: u32) -> Job<RegisterOp> {
         let op = RegisterOp { need: Need::Any, set: Some(value) };
@@ -201,22 +216,8 @@ mod tests {
 
     #[test]
     fn wrong_orders_do_not() {
-        use crate::specification::Model;
         use OrderFault::{Missing, OutOfTime, Stranger, Twice, Unexplained};
 
-        /// Like `replay`, but follows every state that `model` allows.
-        fn replay_with<M: Model>(model: &M, jobs: &[Job<M::Op>], order: &[JobId]) -> Result<(), OrderFault> {
-            in_time(jobs, order)?;
-            let mut states = HashSet::from([model.initial()]);
-            for &id in order {
-                let op = &jobs[usize::from(id)].op;
-                states = states.iter().flat_map(|state| model.step(state, op)).collect();
-                if states.is_empty() {
-                    return Err(OrderFault::Unexplained { name: name_of(id) });
-                }
-            }
-            Ok(())
-        }
         assert_eq!(both(&jobs(), &[1, 0]), Err(Missing { name: 2 }));
         assert_eq!(both(&jobs(), &[1, 0, 0, 2]), Err(Twice { name: 0 }));
         assert_eq!(both(&jobs(), &[1, 0, 2, 7]), Err(Stranger { name: 7 }));
