@@ -13,7 +13,6 @@ use growler_checker::{Evaluation, Options, evaluate};
 use serde_json::{Value, json};
 
 use self::notation::{history, operation, sequential};
-use growler_checker::finding::Finding;
 
 const WARNINGS: [&str; 4] =
     ["invalid-request-accepted", "valid-request-rejected", "wrong-error-type", "wrong-response-shape"];

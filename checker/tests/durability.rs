@@ -3,9 +3,8 @@
 use std::time::Duration;
 
 use growler_checker::durability::{Durability, FinalPhase};
-use growler_checker::finding::Finding;
 use growler_checker::history::{Event, History};
-use growler_checker::verdict::{Budget, Check, Validity};
+use growler_checker::verdict::{Budget, Validity};
 use growler_checker::{Options, evaluate};
 use itertools::Itertools;
 use rand::rngs::ChaCha8Rng;

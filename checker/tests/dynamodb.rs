@@ -10,7 +10,7 @@ use growler_checker::evaluation::features_of;
 use growler_checker::finding::NoteKind;
 use growler_checker::history::{Consistency, Event, EventType, History, Process};
 use growler_checker::verdict::features::FeatureStatus::{Missing, Supported, Undecided};
-use growler_checker::verdict::{Budget, Check, Validity};
+use growler_checker::verdict::{Budget, Validity};
 use growler_checker::{Options, checks_for, evaluate};
 use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};

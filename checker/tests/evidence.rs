@@ -8,7 +8,7 @@ use growler_checker::evidence::certificate::{CertificateFault, verify_all};
 use growler_checker::evidence::order::{OrderFault, explains};
 use growler_checker::history::{Event, EventType, History, HistoryBuilder, Key, by_key, pair};
 use growler_checker::linearizability::Linearizable;
-use growler_checker::verdict::{Budget, Check};
+use growler_checker::verdict::Budget;
 use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
 use serde_json::Value;

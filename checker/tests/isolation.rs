@@ -183,7 +183,7 @@ impl Tally {
         }
         if let Some(wrong) = wrong.filter(|_| self.wrong.len() < 6) {
             let told: Vec<&str> =
-                result.anomalies().iter().map(|anomaly| anomaly.explanation.as_str()).collect();
+                result.findings.iter().map(|finding| finding.anomaly.explanation.as_str()).collect();
             let lines: Vec<String> =
                 events.iter().map(|event| serde_json::to_string(event).unwrap()).collect();
             self.wrong.push(format!("{level}: {wrong}\n{}\n{}\n", told.join("\n"), lines.join("\n")));

@@ -184,7 +184,7 @@ fn an_answer_is_wrong_about_one_thing_and_believed_in_the_rest() {
         new().invoke(0, "add", 1).ok(0, 1).invoke(0, "add", 2).ok(0, 2).read(1, json!([2, 9])).events();
     let result = checks_for("set", "linearizable").unwrap()[0].report(&events, &Budget::default());
     let mut found: Vec<_> =
-        result.anomalies().iter().map(|found| (&*found.kind, found.dropped[0].about.clone())).collect();
+        result.findings.iter().map(|found| (found.name(), found.anomaly.dropped[0].about.clone())).collect();
     found.sort_by_key(|(kind, _)| *kind);
     assert_eq!(found, [("lost-write", vec![]), ("phantom-value", vec![json!(9)])]);
 

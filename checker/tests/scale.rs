@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 
 use growler_checker::history::{Event, EventType, History, Key, Process};
 use growler_checker::linearizability::Linearizable;
-use growler_checker::verdict::{Budget, Check, Report, Validity};
+use growler_checker::verdict::{Budget, Report, Validity};
 use serde_json::{Value, json};
 
 use crate::oracle::simulation::Simulation;
@@ -178,8 +178,7 @@ fn the_same_history_gives_the_same_bytes_and_small_certificates() {
     let result = check();
     assert!(result.findings.len() > 5, "{}", result.findings.len());
     assert!(result.anomalies().iter().all(|anomaly| anomaly.ops.len() <= 12), "{result:?}");
-    let bytes = serde_json::to_string(&result).unwrap();
-    assert_eq!(bytes, serde_json::to_string(&check()).unwrap());
+    assert_eq!(result, check());
 }
 
 /// One client after the other, so that only the length makes it hard.

@@ -10,7 +10,7 @@ use growler_checker::finding::Finding;
 use growler_checker::history::{Event, HistoryBuilder};
 use growler_checker::invariants::bank::{Balances, Bank};
 use growler_checker::invariants::transfers::Transfers;
-use growler_checker::verdict::{Budget, Check, Report, Validity};
+use growler_checker::verdict::{Budget, Report, Validity};
 use serde_json::json;
 
 use crate::support::CheckEvents;

@@ -225,8 +225,7 @@ fn a_hundred_thousand_operations_are_looked_at_once() {
     assert!(result.stats["steps"].as_u64() < Some(100), "{:?}", result.stats);
     let events = long_history(&[77, 30_000]);
     let result = check(&events);
-    let found: Vec<_> =
-        result.anomalies().iter().map(|found| (found.kind.as_str(), found.ops.len())).collect();
+    let found: Vec<_> = result.findings.iter().map(|found| (found.name(), found.anomaly.ops.len())).collect();
     assert_eq!(found, [("lost-enqueue", 2), ("lost-enqueue", 2)], "{:?}", result.unknown);
     assert_eq!(verify_all(&events, MODEL, &result.anomalies()), [Ok(()), Ok(())]);
     assert!(result.anomalies().iter().all(|found| found.explanation.len() < 500), "{:?}", result.anomalies());

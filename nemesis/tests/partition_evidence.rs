@@ -128,7 +128,7 @@ async fn what_is_counted_during_the_heal_is_evidence_and_nothing_later() {
         ("packet", json!({ "links": links, "loss": 0.5 }), "packets_lost"),
     ] {
         let cluster = Arc::new(LateCounts::default());
-        let stage = Stage::new(cluster.clone(), Arc::new(|| 0));
+        let stage = Stage::new(cluster.clone(), Roster::of(&*cluster), Arc::new(|| 0));
         let planned = FaultEntry { fault: kind.to_owned(), detail, ..FaultEntry::default() };
         let (_, mut fault) = registry::build(0, &planned).unwrap();
         fault.inject(&stage).await.unwrap();

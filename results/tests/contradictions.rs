@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 
 use crate::support::stored;
 use crate::support::verdicts::checked;
-use crate::support::verdicts::results_of;
+use crate::support::verdicts::{results_of, without_facts};
 /// The page about a history with one event per millisecond, and only its first finding of this kind, after an edit.
 fn page(events: Vec<Event>, terms: [&str; 2], kind: &str, edit: impl Fn(&mut Anomaly)) -> String {
     let events = events.into_iter().zip(1..);
@@ -162,7 +162,7 @@ fn an_assumed_order_of_writes_is_not_stated_as_a_fact() {
 fn of_several_repeated_elements_that_of_the_named_writer_is_marked() {
     let history = serial(&json!([[["append", "a", 1]], [["append", "a", 2]], [["r", "a", [1, 1, 2, 2]]]]));
     let page = page(history.events(), LISTS, "double-apply", |found| {
-        (found.anomaly.kind, found.context) = ("token-applied-twice".to_owned(), vec![2]);
+        (found.kind, found.context) = ("token-applied-twice".to_owned(), vec![2]);
     });
     assert_says(&figure(&page, "cycle").unwrap(), &["was applied twice", "a has 2 at positions 3 and 4"]);
 }

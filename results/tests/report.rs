@@ -159,7 +159,7 @@ fn hostile(out: &Path) -> RunFolder {
     events.push(Event::new(Process::Nemesis, EventType::Info, EVIL, json!(EVIL)));
     support::write_history(&run, &events);
     let mut results: Results = run.read_json(&run.results_json()).unwrap().unwrap();
-    results.add(results.verdict, EVIL.to_owned());
+    results.reasons.push(growler_results::verdict::Reason::new(results.verdict, EVIL));
     let mut check = results.checks["linearizable"].clone();
     for Finding { anomaly, .. } in &mut check.findings {
         anomaly.kind = EVIL.to_owned();

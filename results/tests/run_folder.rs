@@ -147,7 +147,7 @@ fn json_files_are_replaced_whole_and_read_back() {
 fn a_replaced_file_has_the_permissions_of_any_new_file() {
     let out = tempfile::tempdir().unwrap();
     let run = RunFolder::create(out.path(), "register", moment("2026-11-21T03:04:05Z")).unwrap();
-    run.write_json(&run.plan_json(), &PlanFile::default()).unwrap();
+    run.write_json(&run.plan_json(), &Plan::default()).unwrap();
     fs::write(run.test_json(), "{}").unwrap();
     let mode = |path: &Path| path.metadata().unwrap().mode();
     assert_eq!(mode(&run.plan_json()), mode(&run.test_json()));

@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 
 use crate::support::stored;
 use crate::support::verdicts::checked;
-use crate::support::verdicts::results_of;
+use crate::support::verdicts::{results_of, without_facts};
 /// An operation as its completion's line. With `"during": true` it begins before the one before it.
 fn op(api: &str, f: &str, key: &str, value: impl Into<Value>) -> Value {
     json!({"type": "ok", "api": api, "f": f, "key": key, "value": value.into()})

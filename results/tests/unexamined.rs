@@ -27,18 +27,18 @@ fn a_run_that_was_cut_short_has_not_examined_its_recovery() {
     ] {
         let history = HistoryBuilder::new().write(0, 1).read(0, 1);
         let checks = results_of_run(&judgement(history), &TestFile::default(), end).checks;
-        assert_eq!(["recovery", "crashes"].map(|check| checks[check].unchecked().is_none()), expected);
+        assert_eq!(["recovery", "crashes"].map(|check| checks[check].unchecked.is_none()), expected);
     }
 }
 
 #[test]
 fn only_the_kinds_of_observation_that_a_history_has_are_called_right() {
     let stale = HistoryBuilder::new().write(0, 5).write(0, 6).read(0, 5);
-    assert_eq!(results_of(&judgement(stale.clone())).notes, [""; 0]);
+    assert_eq!(results_of(&judgement(stale.clone())).note_texts(), [""; 0]);
 
     let with_condition = stale.invoke(0, "cas", [6, 7]).ok(0, [6, 7]);
     assert_eq!(
-        results_of(&judgement(with_condition)).notes,
+        results_of(&judgement(with_condition)).note_texts(),
         ["checked separately: reads are wrong on 1 key; conditions are right"]
     );
 }

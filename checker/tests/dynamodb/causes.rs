@@ -8,11 +8,11 @@ use growler_checker::dynamodb::indexes::Indexes;
 use growler_checker::finding::Finding;
 use growler_checker::history::{Event, History};
 use growler_checker::verdict::interim::Interim;
-use growler_checker::verdict::{Budget, Check, Report, Validity};
+use growler_checker::verdict::{Budget, Report, Validity};
 use growler_checker::{Evaluation, Options, checks_for, default_promise, evaluate};
 use serde_json::{Value, json};
 
-use crate::support::{Anomalies, CheckEvents};
+use crate::support::CheckEvents;
 
 /// A successful operation on the key `g0/01`, as its completion's line.
 pub(crate) fn op(api: &str, f: &str, value: impl Into<Value>) -> Value {
@@ -91,7 +91,7 @@ pub(crate) fn expect(names: &str, model: &str, ops: &[Value]) {
     let evaluated = evaluated(model, ops, false).reports.into_values().collect();
     for results in [evaluated, check(model, ops, false)] {
         let found: BTreeSet<_> =
-            results.iter().flat_map(Report::anomalies).map(|one| one.kind.as_str()).collect();
+            results.iter().flat_map(|report| &report.findings).map(|one| one.anomaly.kind.as_str()).collect();
         assert_eq!(found, names.split_whitespace().collect(), "{results:#?}");
         assert!(results.iter().all(|result| result.unknown.is_empty()), "{results:#?}");
     }

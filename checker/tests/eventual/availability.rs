@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use growler_checker::convergence::availability::{Availability, Floor};
 use growler_checker::history::{Event, EventType, Process};
-use growler_checker::verdict::{Budget, Check, Report, Validity};
+use growler_checker::verdict::{Budget, Report, Validity};
 use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
 use serde_json::{Value, json};
@@ -56,11 +56,9 @@ fn each_side_of_a_partition_must_reach_the_floor() {
     events.push((9_000, nemesis("heal-partition", halves())));
     let events = in_order(events);
     let result = judge(&events, floor(0.75));
-    let found: Vec<_> = result
-        .anomalies()
-        .iter()
-        .map(|anomaly| (anomaly.kind.as_str(), &anomaly.ops, &anomaly.context))
-        .collect();
+    let anomalies = result.anomalies();
+    let found: Vec<_> =
+        anomalies.iter().map(|anomaly| (anomaly.kind.as_str(), &anomaly.ops, &anomaly.context)).collect();
     assert_eq!(found, [("unavailable", &vec![1, 5, 9], &vec![0])]);
     assert!(result.findings[0].anomaly.explanation.contains("n1+n2 served 7 of 10"), "{result:#?}");
     assert_eq!(judge(&events, floor(0.7)).valid, Validity::Valid);

@@ -2,7 +2,7 @@
 
 use growler_checker::convergence::replicas::Convergence;
 use growler_checker::history::{Event, Rules};
-use growler_checker::verdict::{Budget, Check, Validity};
+use growler_checker::verdict::{Budget, Validity};
 use serde_json::{Value, json};
 
 use Validity::{Invalid, Unknown, Valid};

@@ -4,8 +4,7 @@ use std::time::Duration;
 
 use growler_checker::convergence::resurrection::Resurrection;
 use growler_checker::convergence::set_full::SetFull;
-use growler_checker::history::HistoryBuilder;
-use growler_checker::history::Rules;
+use growler_checker::history::{HistoryBuilder, Rules};
 use growler_checker::verdict::{Budget, Check};
 use serde_json::json;
 

@@ -6,7 +6,7 @@ use growler_checker::convergence::replicas::Convergence;
 use growler_checker::convergence::set_full::SetFull;
 use growler_checker::history::Rules;
 use growler_checker::history::{Event, EventType, HistoryBuilder, Process};
-use growler_checker::verdict::{Budget, Check, Report, Validity};
+use growler_checker::verdict::{Budget, Report, Validity};
 use rand::rngs::ChaCha8Rng;
 use rand::{Rng, RngExt, SeedableRng};
 use serde_json::{Value, json};

@@ -1,13 +1,10 @@
 //! Histories whose reads leave the version order open.
 
-use growler_checker::checks_for;
 use growler_checker::evidence::dependencies::verify_all;
-use growler_checker::finding::Finding;
-use growler_checker::finding::Verification;
-use growler_checker::history::History;
-use growler_checker::history::{Event, HistoryBuilder};
+use growler_checker::finding::{Finding, Verification};
+use growler_checker::history::{Event, History, HistoryBuilder};
 use growler_checker::verdict::{Anomaly, Budget, Report, Validity};
-use growler_checker::{Options, evaluate};
+use growler_checker::{Options, checks_for, evaluate};
 use rand::SeedableRng;
 use rand::rngs::ChaCha8Rng;
 use serde_json::{Value, json};

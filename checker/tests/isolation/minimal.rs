@@ -2,12 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use growler_checker::anomaly;
-use growler_checker::checks_for;
 use growler_checker::evidence::dependencies;
 use growler_checker::history::{Event, EventType, Process};
 use growler_checker::transactions::LEVELS;
 use growler_checker::verdict::{Budget, Validity};
+use growler_checker::{anomaly, checks_for};
 use serde_json::{Value, json};
 
 use crate::support::{Anomalies, CheckEvents};

@@ -5,7 +5,7 @@ use crate::oracle::orders::fault_of_certificate;
 use crate::support::{Anomalies, CheckEvents};
 use growler_checker::history::{Consistency, Event, History, HistoryBuilder, Number};
 use growler_checker::linearizability::Linearizable;
-use growler_checker::verdict::{Anomaly, Budget, Check, Report, Validity};
+use growler_checker::verdict::{Anomaly, Budget, Report, Validity};
 use serde_json::json;
 
 fn check(history: HistoryBuilder) -> (Vec<Event>, Report) {
@@ -139,7 +139,7 @@ fn lost_write_where_another_one_found_nothing_after_it() {
     ]"#;
     let events: Vec<Event> = serde_json::from_str(history).unwrap();
     let result = Linearizable::cas_register().report(&events, &Budget::default());
-    let found: Vec<_> = result.anomalies().iter().map(|found| (found.kind.as_str(), &*found.ops)).collect();
+    let found: Vec<_> = result.findings.iter().map(|found| (found.name(), &*found.anomaly.ops)).collect();
     assert_eq!(found, [("lost-write", [0, 4].as_slice())], "{result:?}");
 }
 
@@ -422,11 +422,11 @@ fn a_budget_that_is_too_small_answers_unknown_with_the_window() {
     }
     let events = history.write(0, 9).read(0, 0).events();
     let tiny = Budget { steps: 10, ..Budget::default() };
-    let result = Linearizable::register().check(&events, &tiny);
+    let result = Linearizable::register().report(&events, &tiny);
     assert_eq!(result.valid, Validity::Unknown);
     let reason = &result.unknown[0];
     assert!(reason.starts_with("key k: undecided") && reason.contains("events 0 to"), "{reason}");
     let small = Budget { bytes: 10, ..Budget::default() };
-    let result = Linearizable::register().check(&events, &small);
+    let result = Linearizable::register().report(&events, &small);
     assert!(result.unknown[0].contains("memory"), "{:?}", result.unknown);
 }

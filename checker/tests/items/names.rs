@@ -18,7 +18,7 @@ use crate::oracle_scale::{is_full_sample, sample};
 use crate::support::{Anomalies, CheckEvents};
 use effects::{a_look, a_write, at, end, leaves, precedes, saw, wrote};
 use growler_checker::linearizability::Linearizable;
-use growler_checker::verdict::{Anomaly, Budget, Check};
+use growler_checker::verdict::{Anomaly, Budget};
 use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
 

@@ -8,7 +8,7 @@ use growler_checker::evidence::certificate::verify_all;
 use growler_checker::history::{Event, EventType, HistoryBuilder, Outcome, Process, pair};
 use growler_checker::linearizability::general::{Answer, END, Job, Limits, Unguided, search};
 use growler_checker::linearizability::modelled::Modelled;
-use growler_checker::verdict::{Budget, Check, Report, Validity};
+use growler_checker::verdict::{Budget, Report, Validity};
 use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
 use serde_json::{Value, json};

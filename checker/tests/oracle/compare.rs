@@ -8,7 +8,7 @@ use growler_checker::anomaly;
 use growler_checker::evidence::{certificate, order};
 use growler_checker::history::{Event, History};
 use growler_checker::linearizability::{Engine, Linearizable, Linearization};
-use growler_checker::verdict::{Budget, Check, Validity};
+use growler_checker::verdict::{Budget, Validity};
 
 use super::history::{Call, Op, events};
 use super::{aside, orders, weakened};

@@ -6,7 +6,7 @@
 
 use growler_checker::evidence::{certificate, order};
 use growler_checker::history::{Event, EventType, History};
-use growler_checker::verdict::{Budget, Check, Validity};
+use growler_checker::verdict::{Budget, Validity};
 use rand::{Rng, RngExt};
 use serde_json::{Value, json};
 

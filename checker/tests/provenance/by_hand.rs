@@ -4,7 +4,7 @@ use growler_checker::evidence::provenance::verify_all;
 use growler_checker::history::{Event, HistoryBuilder, Version};
 use growler_checker::promise::checks_for;
 use growler_checker::provenance::Provenance;
-use growler_checker::verdict::{Anomaly, Budget, Check, Validity};
+use growler_checker::verdict::{Anomaly, Budget, Validity};
 use serde_json::{Value, json};
 
 use super::check_of;

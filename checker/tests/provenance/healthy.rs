@@ -2,8 +2,7 @@
 //! written at once. And the same stores when they answer with values, or versions, of another.
 
 use growler_checker::history::{Event, EventType};
-use growler_checker::provenance::Provenance;
-use growler_checker::verdict::{Budget, Check, Report, Validity};
+use growler_checker::verdict::{Budget, Report, Validity};
 use serde_json::json;
 
 use super::check_of;

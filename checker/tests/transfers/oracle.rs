@@ -7,7 +7,7 @@ use growler_checker::history::History;
 use growler_checker::history::{Event, EventType, Operation, Outcome, pair};
 use growler_checker::invariants::bank::{Balances, Bank};
 use growler_checker::invariants::transfers::Transfers;
-use growler_checker::verdict::{Budget, Check, Report, Validity};
+use growler_checker::verdict::{Budget, Report, Validity};
 use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
 

@@ -86,7 +86,8 @@ fn sessions_agree_with_their_rules() {
         for guarantee in ["read-your-writes", "monotonic-reads", "monotonic-writes", "writes-follow-reads"] {
             let expected = expected.violated.get(guarantee).cloned().unwrap_or_default();
             let kind = format!("{guarantee}-violated");
-            let anomalies = result.anomalies().iter().filter(|anomaly| anomaly.kind == kind);
+            let anomalies =
+                result.findings.iter().map(|finding| &finding.anomaly).filter(|anomaly| anomaly.kind == kind);
             // The operation that lacks something is the last one, and a read where it was shown another's write.
             let last = |anomaly: &Anomaly| {
                 let of = |op: &u64| statement.ops.iter().find(|one| one.index == *op).expect("an operation");

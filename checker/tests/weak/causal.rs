@@ -3,7 +3,7 @@
 use growler_checker::convergence::causal::Causal;
 use growler_checker::history::Rules;
 use growler_checker::history::{Event, HistoryBuilder, Number};
-use growler_checker::verdict::{Budget, Check, Report, Validity};
+use growler_checker::verdict::{Budget, Report, Validity};
 
 use super::reported_versions::{clock, number, stamp};
 use crate::support::CheckEvents;

@@ -6,8 +6,7 @@ use std::time::Duration;
 use growler_checker::convergence::causal::Causal;
 use growler_checker::convergence::sessions::SessionGuarantees;
 use growler_checker::convergence::staleness::Staleness;
-use growler_checker::history::Event;
-use growler_checker::history::Rules;
+use growler_checker::history::{Event, Rules};
 use growler_checker::verdict::{Budget, Check, Validity};
 
 use crate::oracle_scale::sample;

@@ -3,7 +3,7 @@
 use growler_checker::convergence::sessions::SessionGuarantees;
 use growler_checker::history::Rules;
 use growler_checker::history::{Consistency, Event, EventType, HistoryBuilder, Number, Process};
-use growler_checker::verdict::{Budget, Check, Report, Validity};
+use growler_checker::verdict::{Budget, Report, Validity};
 
 use super::reported_versions::{clock, number, stamp};
 use crate::support::{Anomalies, CheckEvents};
@@ -157,8 +157,12 @@ fn timestamps_decide_where_the_last_writer_wins() {
     history = stamp(clock(history.read(0, 2), "n2/1:1", "n1/1:1 n2/1:1"), 10, "n2");
     let lww = SessionGuarantees::new(Rules { lww: true, ordered_writes: true });
     let result = lww.report(&history.events(), &Budget::default());
-    let kinds: Vec<_> =
-        result.anomalies().iter().map(|anomaly| (anomaly.kind.as_str(), &anomaly.ops[..])).collect();
+    let kinds: Vec<_> = result
+        .findings
+        .iter()
+        .map(|finding| &finding.anomaly)
+        .map(|anomaly| (anomaly.kind.as_str(), &anomaly.ops[..]))
+        .collect();
     assert_eq!(kinds, [("read-your-writes-violated", &[0, 6][..])], "the loser is not missed, the winner is");
     assert_eq!(result.stats["orders"]["timestamp"].as_u64(), Some(1));
 }
@@ -202,7 +206,7 @@ fn what_is_no_history_is_unknown_and_a_spent_budget_says_where() {
     history = clock(history.write(0, 2), "n1/1:2", "n1/1:2");
     history = clock(history.read(1, 1), "n1/1:1", "n1/1:1");
     let none = Budget { steps: 0, bytes: 0 };
-    let result = SessionGuarantees::default().check(&history.events(), &none);
+    let result = SessionGuarantees::default().report(&history.events(), &none);
     assert_eq!(result.valid, Validity::Unknown);
     assert!(result.unknown[0].contains("from event 4 on"), "{:?}", result.unknown);
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use growler_checker::convergence::staleness::Staleness;
 use growler_checker::history::Rules;
 use growler_checker::history::{Consistency, Event, HistoryBuilder};
-use growler_checker::verdict::{Budget, Check, Report, Validity};
+use growler_checker::verdict::{Budget, Report, Validity};
 
 use super::reported_versions::clock;
 use crate::support::CheckEvents;

@@ -237,7 +237,7 @@ impl Health {
         let (records, url) = (&state.records[node], &self.urls[node]);
         let record = &records[access as usize];
         // If most requests fail everywhere, all at one endpoint may fail by chance. That is not a total outage.
-        let serves = |other: &Record| other.served.is_some_and(|at| now - at < self.outage_after / 2);
+        let serves = |other: &Record| other.served.is_some_and(|at| now.since(at) < self.outage_after / 2);
         let is_total = record.is_silent_for(now, self.outage_after)
             && (scope != Scope::System || !state.others(node, access).any(serves));
         let began = if is_total { record.silent_since } else { record.troubled_since }.unwrap_or(now);

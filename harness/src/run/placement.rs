@@ -33,7 +33,7 @@ pub(crate) async fn settled(cluster: &dyn Cluster, roster: &Roster, recovery: Du
             Err(e) => (Vec::new(), Some(e.to_string())),
         };
         record.waited_ns = nanoseconds(began.elapsed());
-        if is_last || (record.error.is_none() && record.check().1.anomalies.is_empty()) {
+        if is_last || (record.error.is_none() && record.report().1.findings.is_empty()) {
             return record;
         }
         sleep(POLL_EVERY).await;

@@ -5,9 +5,7 @@
 use serde_json::{Value, json};
 
 use super::*;
-use crate::history::History;
-use crate::history::HistoryBuilder;
-use crate::history::{EventType, Process};
+use crate::history::{EventType, History, HistoryBuilder, Process};
 use crate::verdict::Budget;
 use crate::verdict::interim::Interim;
 

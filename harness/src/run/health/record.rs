@@ -71,7 +71,8 @@ impl Record {
     }
 
     pub(super) fn is_healthy_for(&self, time: Duration) -> bool {
-        self.is_healthy() && self.serving_since.zip(self.served).is_some_and(|(from, to)| to - from >= time)
+        self.is_healthy()
+            && self.serving_since.zip(self.served).is_some_and(|(from, to)| to.since(from) >= time)
     }
 
     /// Whether at least `STREAK_MIN` requests in a row have failed, and the first of them was sent at least `time` ago.

@@ -34,7 +34,7 @@ fn outages(seed: u64, phases: &[Failures]) -> String {
     let health = Health::new(events.clone(), vec![String::new(); 3], Duration::from_secs(3), true);
     let mut now = Moment::now();
     for (failures, step) in phases.iter().flat_map(|phase| (0..600).map(move |step| (phase, step))) {
-        now += Duration::from_millis(100);
+        now = now + Duration::from_millis(100);
         let used: Vec<_> = (0..3).filter(|node| !health.avoided().contains(node)).collect();
         let mut requests = vec![(used[rng.random_range(0..used.len())], Access::ALL[rng.random_range(0..2)])];
         let all = (0..3).flat_map(|node| Access::ALL.map(|access| (node, access)));
