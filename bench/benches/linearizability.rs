@@ -23,7 +23,7 @@ use growler_bench::subject::{Engine, Verdict, verdict};
 use growler_bench::{etcd, lines};
 use growler_checker::history::{Event, History};
 use growler_checker::linearizability::{Limits, Linearizable};
-use growler_checker::verdict::{Budget, Check, Validity};
+use growler_checker::verdict::Validity;
 
 const LIMITS: Limits = Limits { steps: u64::MAX, bytes: 4 << 30 };
 const SEED: u64 = 1;

@@ -77,7 +77,7 @@ fn event(operation: &Operation, position: usize, to: &mut impl Write) -> io::Res
 mod tests {
     use growler_checker::history::Event;
     use growler_checker::linearizability::Linearizable;
-    use growler_checker::verdict::{Budget, Check, Validity};
+    use growler_checker::verdict::Validity;
 
     use super::*;
     use crate::simulation::{Mix, Simulation};
