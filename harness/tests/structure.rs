@@ -12,7 +12,7 @@ use petgraph::graphmap::DiGraphMap;
 /// A module, by the names on the way to it from the crate's root.
 type Module = Vec<String>;
 
-const CRATES: [&str; 7] = ["checker", "plan", "workloads", "nemesis", "results", "store", "harness"];
+const CRATES: [&str; 6] = ["checker", "workloads", "nemesis", "results", "store", "harness"];
 
 /// The text of each module of a crate that has a file, except for its root and its tests.
 fn sources(name: &str) -> BTreeMap<Module, String> {
