@@ -84,7 +84,7 @@ fn a_supervisor_hides_neither_a_crash_nor_a_restart() {
 #[ignore = "long"]
 fn a_supervisor_hides_no_crash_on_the_first_request_after_a_restart() {
     let directory = directory_with_server();
-    let run = "while true; do python3 server.py {{ port.client }} -101 second; done";
+    let run = "while true; do python3 server.py {{ port.client }} -101 later; done";
     let keys = format!("ports = ['client']\nrun = '{run}'");
 
     let (_, log) =

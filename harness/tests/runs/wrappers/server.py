@@ -1,7 +1,7 @@
 """The tutorial's storage behind one port, without replication. Its first process ends after 100 requests.
 
 The second argument is the signal that ends it, or else its negated exit status. With 0, it does not end.
-With a third argument, the second process ends instead, on its first request.
+With a third argument, a later process ends instead, on the first request that any of them gets.
 """
 import json
 import os
@@ -15,10 +15,8 @@ port, signal = int(sys.argv[1]), int(sys.argv[2])
 state = Path("state.json")
 is_first = not state.exists()
 tables = {} if is_first else json.loads(state.read_text())
-with open("starts", "a") as starts:
-    starts.write(".")
-    is_second = starts.tell() == 2
-last_request = (1 if is_second else None) if sys.argv[3:] else (100 if is_first else None)
+ended = Path("ended")
+last_request = (None if is_first or ended.exists() else 1) if sys.argv[3:] else (100 if is_first else None)
 
 
 class Handler(BaseHTTPRequestHandler):
@@ -27,6 +25,7 @@ class Handler(BaseHTTPRequestHandler):
     def do_POST(self):
         Handler.served += 1
         if signal and Handler.served == last_request:
+            ended.touch()
             if signal < 0:
                 os._exit(-signal)
             os.kill(os.getpid(), signal)
