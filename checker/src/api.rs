@@ -33,10 +33,11 @@ mod value;
 mod wire;
 mod write;
 
+pub(crate) use cases::group_by_features;
 pub use cases::{
     CaseRecord, Ending, Exchange, Failure, FailureRecord, FailureSignature, Group, Irregularity, Ledger,
-    OriginalStep, RULES_REVISION, RuleChange, Source, Standing, StepResult, group_by_features, group_cases,
-    is_newer_case, step_list,
+    OriginalStep, RULES_REVISION, RuleChange, Source, Standing, StepResult, group_cases, is_newer_case,
+    step_list,
 };
 pub use database::{Database, Verdict};
 pub use excerpts::Excerpts;

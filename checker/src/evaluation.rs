@@ -61,7 +61,6 @@ pub fn evaluate(history: &History<'_>, options: &Options) -> Result<Evaluation, 
 
 /// What the checks found in one history.
 #[derive(Debug, Clone, Default)]
-#[non_exhaustive]
 pub struct Evaluation {
     /// The data model.
     pub model: String,

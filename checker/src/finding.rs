@@ -47,7 +47,6 @@ use op::Cites;
 /// A violation with its proof and diagnosis. One finding covers all wrong responses that have the same cause.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
-#[non_exhaustive]
 pub struct Finding {
     /// The name of the check that found the violation.
     pub check: String,
@@ -101,7 +100,6 @@ pub struct Finding {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum BaselineStatus {
     /// The finding is a regression from the baseline.
     New,
@@ -130,7 +128,6 @@ impl BaselineStatus {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(tag = "result", rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum Verification {
     /// No verifier checked the proof. The finding still counts as a violation.
     #[default]

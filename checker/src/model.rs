@@ -42,7 +42,7 @@ mod inference;
 pub mod kv;
 mod leased_mutex;
 mod log;
-pub mod multi_register;
+pub(crate) mod multi_register;
 pub mod mutex;
 pub mod queue;
 pub mod register;

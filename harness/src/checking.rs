@@ -8,7 +8,7 @@
 //! verdict from the result.
 //!
 //! To follow a baseline, read `spec/baseline.rs` (options), `baseline/gate.rs` and `baseline/case_rules.rs` (what is
-//! new), `judge/baseline.rs` (updates), `files/baseline_file.rs`.
+//! new), `checking/baseline.rs` (updates), `files/baseline_file.rs`.
 
 pub(crate) mod baseline;
 mod checks;

@@ -7,7 +7,7 @@
 //!
 //! A table may be deleted if its run began over an hour ago, the server does not report it as created within the hour, and
 //! its run has written no heartbeat for 15 minutes ([`survey`]). That relies on the clocks of three machines. So before deleting, the heartbeat is read again
-//! after more than two intervals, and must be unchanged ([`SecondLook`]). Earlier releases wrote no heartbeats: only age
+//! after more than two intervals, and must be unchanged ([`SecondLook`]). Without heartbeats, only age
 //! protects their tables. Anything uncertain is kept, with the reason. A user who names the run ([`survey_run`]) vouches for
 //! its age, so only the second look applies.
 //!

@@ -36,12 +36,9 @@ fn sources(name: &str) -> BTreeMap<Module, String> {
     found
 }
 
-/// The modules of a crate, and the paths that each of them names. `compat` has files for every layer, so it is left to
-/// [`file_cycles`].
+/// The modules of a crate, and the paths that each of them names.
 fn modules(name: &str) -> BTreeMap<Module, BTreeSet<Module>> {
-    let mut sources = sources(name);
-    sources.retain(|module, _| !matches!(module[0].as_str(), "compat" | "deprecated"));
-    sources.iter().map(|(module, text)| (module.clone(), named(text, module))).collect()
+    sources(name).iter().map(|(module, text)| (module.clone(), named(text, module))).collect()
 }
 
 fn module_of(file: &Path) -> Module {
@@ -207,7 +204,7 @@ fn inline_module(line: &str) -> Option<&str> {
     ["", "pub ", "pub(crate) ", "pub(super) "].contains(&visibility).then_some(name)
 }
 
-/// The cycles among single files. [`circles`] misses those through `compat`, and those through what a folder's own file
+/// The cycles among single files. [`circles`] misses those through what a folder's own file
 /// re-exports. That file may share its own items with the folder: its `self::` imports do not count.
 fn file_cycles(sources: &BTreeMap<Module, String>) -> Vec<Vec<String>> {
     let mut files = BTreeMap::new();
@@ -281,13 +278,13 @@ fn cycles_among(files: &[(&str, &str)]) -> Vec<Vec<String>> {
 }
 
 #[test]
-fn a_cycle_is_found_through_compat_unless_an_old_name_is_only_passed_on() {
-    let compat = ("compat/table", "use crate::table::Table;");
+fn a_cycle_is_found_unless_a_name_is_only_passed_on() {
+    let forms = ("forms/table", "use crate::table::Table;");
     assert_eq!(
-        cycles_among(&[compat, ("table", "use crate::compat::table::Old;")]),
-        [["compat/table", "table"]]
+        cycles_among(&[forms, ("table", "use crate::forms::table::Form;")]),
+        [["forms/table", "table"]]
     );
-    assert!(cycles_among(&[compat, ("table", "pub use crate::compat::table::Old;")]).is_empty());
+    assert!(cycles_among(&[forms, ("table", "pub use crate::forms::table::Form;")]).is_empty());
 }
 
 #[test]

@@ -128,7 +128,6 @@ impl ClusterError {
 /// Why a fault mechanism does not work on this machine.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{reason}{}", .remedy.as_ref().map(|remedy| format!("; {remedy}")).unwrap_or_default())]
-#[non_exhaustive]
 pub struct Unavailable {
     /// What was tried, and how it failed.
     pub reason: String,

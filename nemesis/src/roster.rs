@@ -10,7 +10,6 @@ use crate::cluster::Cluster;
 
 /// A node's place in its cluster.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Standing {
     /// It has never been a member.
     Spare,

@@ -32,4 +32,5 @@ pub use changes::{Change, Changes};
 pub use digest::Digest;
 pub(crate) use digest::{TEMPLATE, left_undecided, rerun_note};
 pub use gate::Gate;
-pub use record::{Planner, Record, case_outcomes};
+pub(crate) use record::case_outcomes;
+pub use record::{Planner, Record};

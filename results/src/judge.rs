@@ -144,7 +144,8 @@ impl<'c> Judgement<'c> {
         Self { checked, assessment, run_checks, grounds, results, if_quiet: None, late: Vec::new() }
     }
 
-    /// The results, with the verdict. Since the findings were judged, `run` may have gained its sensitivity, notes and reasons.
+    /// The results, with the verdict. Since the findings were judged, `run` may have gained notes, and reasons that are
+    /// `after_load`.
     #[must_use]
     pub fn results(&self, run: Option<&RecordedRun>) -> Results {
         let (judgement, mut reasons) = self.despite_busy_machine(run);

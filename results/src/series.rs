@@ -62,7 +62,7 @@ pub(crate) fn percentile(sorted: &[u64], permille: u64) -> Option<u64> {
 /// The shortest round bucket length, in nanoseconds and at least 100 ms, that gives a run of `run_ns` at most 300
 /// buckets. Beyond 10 minutes the length is not rounded.
 #[must_use]
-pub fn bucket_for(run_ns: u64) -> u64 {
+pub(crate) fn bucket_for(run_ns: u64) -> u64 {
     const MS: u64 = 1_000_000;
     let lengths = [100, 200, 500, 1_000, 2_000, 5_000, 10_000, 30_000, 60_000, 300_000, 600_000];
     let fits = lengths.into_iter().find(|ms| run_ns.div_ceil(ms * MS) <= 300);
@@ -125,7 +125,7 @@ impl SeriesSum {
 
 /// The outcome counts, errors and latency of the operations with one `f`, such as `read`.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct FunctionCounts {
+pub(crate) struct FunctionCounts {
     /// Invocations.
     pub ops: u64,
     /// The number that succeeded.
@@ -138,28 +138,9 @@ pub struct FunctionCounts {
     pub info: u64,
     /// The number of errors, by name.
     pub errors: BTreeMap<String, u64>,
-    /// The latency of the served operations: those that succeeded or whose condition was false.
-    pub latency: Option<Latency>,
 }
 
-/// Counts the outcomes and measures the latency of each function, such as `read` or `cas`.
-#[must_use]
-pub fn by_function(operations: &[Operation<'_>]) -> BTreeMap<String, FunctionCounts> {
-    let mut functions = BTreeMap::new();
-    count_by_function(&mut functions, operations);
-
-    let mut latencies: BTreeMap<&str, Vec<u64>> = BTreeMap::new();
-    for op in operations.iter().filter(|op| op.is_served()) {
-        latencies.entry(op.f()).or_default().extend(op.latency_ns());
-    }
-    for (f, counts) in &mut functions {
-        counts.latency = latencies.get_mut(f.as_str()).and_then(|all| Latency::of(all));
-    }
-    functions
-}
-
-/// Adds the operations' outcomes and errors to the counts in `functions`, which are keyed by `f`. It leaves the latencies
-/// unchanged.
+/// Adds the operations' outcomes and errors to the counts in `functions`, which are keyed by `f`.
 pub(crate) fn count_by_function(
     functions: &mut BTreeMap<String, FunctionCounts>,
     operations: &[Operation<'_>],
@@ -250,11 +231,11 @@ mod tests {
         .concat();
         events.push(op("read", 9, 9, EventType::Ok, None)[0].clone());
         let events = with_own_processes(events);
-        let counts = by_function(&pair(&events).unwrap());
+        let mut counts = BTreeMap::new();
+        count_by_function(&mut counts, &pair(&events).unwrap());
         let cas = &counts["cas"];
         assert_eq!((cas.ops, cas.ok, cas.condition_failed, cas.fail, cas.info), (3, 1, 1, 0, 1));
         assert_eq!(cas.errors, [("timeout".to_owned(), 1)].into());
-        assert_eq!(cas.latency.unwrap().max_ns, 4);
         assert_eq!(counts["read"].errors, [("open at the end".to_owned(), 1)].into());
     }
 }

@@ -35,12 +35,15 @@ pub use expectations::Expectations;
 pub use failed_requests::FailedRequests;
 pub use final_reads::Ending;
 pub(crate) use outcomes::Outcomes;
-pub use outcomes::{FailureReason, OpCounts, Refused, failure_lines};
+pub(crate) use outcomes::failure_lines;
+pub use outcomes::{FailureReason, OpCounts, Refused};
 pub use placement::{CellPlacement, FinalPlacement, PartitionPlacement};
 pub use reason::Reason;
 pub(crate) use results::counts_by_name;
-pub use results::{Limitation, Results, on_keys};
-pub use sensitivity::{PLACES_MIN, by_kind, within};
+pub(crate) use results::on_keys;
+pub use results::{Limitation, Results};
+pub use sensitivity::within;
+pub(crate) use sensitivity::{PLACES_MIN, by_kind};
 pub(crate) use standing::Standing;
 
 /// The outcome of a command.

@@ -22,7 +22,6 @@ const TIMEOUT: Duration = Duration::from_secs(5);
 
 /// An administrative request. Changes are accepted at once and carried out in the background.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub enum AdminRequest {
     /// The map as this node knows it. It responds without asking others.
     Map,
@@ -40,7 +39,6 @@ pub enum AdminRequest {
 
 /// A cluster's shape, as one node knows it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct ClusterView {
     /// The cluster's identity: the names of its founders, joined by commas.
     pub cluster: String,
@@ -66,7 +64,6 @@ impl ClusterView {
 
 /// A node of a cluster.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct NodeView {
     /// Its name.
     pub name: String,
@@ -80,7 +77,6 @@ pub struct NodeView {
 
 /// A partition and its replicas.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct PartitionView {
     /// Its name.
     pub name: String,

@@ -26,7 +26,6 @@ pub struct Descriptor {
 ///
 /// This orders findings, and decides between causes that fit the same responses.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-#[non_exhaustive]
 pub enum Severity {
     /// The system was slow or unavailable, and its responses were right.
     Service,

@@ -8,15 +8,15 @@ use super::expected;
 /// The four names for a cycle of write-write dependencies.
 pub const G0: [&str; 4] = ["G0", "G0-process", "G0-key-realtime", "G0-realtime"];
 /// The four names for a cycle of write-write and write-read dependencies.
-pub const G1C: [&str; 4] = ["G1c", "G1c-process", "G1c-key-realtime", "G1c-realtime"];
+pub(crate) const G1C: [&str; 4] = ["G1c", "G1c-process", "G1c-key-realtime", "G1c-realtime"];
 /// The four names for a cycle with exactly one anti-dependency.
 pub const G_SINGLE: [&str; 4] =
     ["G-single", "G-single-process", "G-single-key-realtime", "G-single-realtime"];
 /// The four names for a cycle with several anti-dependencies, none of them adjacent.
-pub const G_NONADJACENT: [&str; 4] =
+pub(crate) const G_NONADJACENT: [&str; 4] =
     ["G-nonadjacent", "G-nonadjacent-process", "G-nonadjacent-key-realtime", "G-nonadjacent-realtime"];
 /// The four names for a cycle with adjacent anti-dependencies.
-pub const G2_ITEM: [&str; 4] = ["G2-item", "G2-item-process", "G2-item-key-realtime", "G2-item-realtime"];
+pub(crate) const G2_ITEM: [&str; 4] = ["G2-item", "G2-item-process", "G2-item-key-realtime", "G2-item-realtime"];
 
 /// Expands to the catalogue's four descriptors for one kind of cycle, one for each of its names.
 macro_rules! cycles {

@@ -29,7 +29,8 @@ mod traits;
 
 pub use exchange::Exchange;
 pub use failure::{Failure, Irregularity};
-pub use grouping::{Group, group_by_features, group_cases};
+pub(crate) use grouping::group_by_features;
+pub use grouping::{Group, group_cases};
 pub use ledger::Ledger;
 pub use record::{CaseRecord, Standing};
 pub use replay::Ending;

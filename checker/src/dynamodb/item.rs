@@ -23,7 +23,6 @@ const TEXT_BYTES_MAX: usize = 200;
 /// The attributes of a workload's items, besides the key.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
-#[non_exhaustive]
 pub enum Layout {
     /// A number `v`.
     Register,

@@ -14,7 +14,6 @@ use crate::verdict::{Budget, Check};
 
 /// What a history is checked against. By default, the data model is inferred and its strongest consistency model is used.
 #[derive(Debug, Clone, Default)]
-#[non_exhaustive]
 pub struct Options {
     /// The data model, as in `growler list models`. By default it is inferred from the operations.
     pub model: Option<String>,
@@ -32,7 +31,6 @@ pub struct Options {
 
 /// Why a history cannot be checked with these options.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
 pub enum EvaluationError {
     /// The data model cannot be inferred.
     #[error(transparent)]

@@ -17,7 +17,6 @@ const SECONDARY: [&str; 6] =
 
 /// Why a history proves nothing. It displays as a sentence.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Vacuity {
     /// The name of the main check.
     pub check: String,

@@ -33,7 +33,6 @@ macro_rules! families {
         /// name the rule, and the other fields depend on it.
         #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
         #[serde(tag = "family", rename_all = "kebab-case")]
-        #[non_exhaustive]
         pub enum Facts {
             /// The check gave only a sentence, as a user's own check does.
             #[default]

@@ -7,7 +7,6 @@ use serde::{Deserialize, Serialize};
 /// Information that accompanies a verdict and is not a violation. Programs should match on `kind`, not on `text`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
-#[non_exhaustive]
 pub struct Note {
     /// The kind of note.
     pub kind: NoteKind,
@@ -19,7 +18,6 @@ pub struct Note {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum NoteKind {
     /// A kind of defect that a check could not have detected, although it passed.
     BlindSpot,

@@ -110,7 +110,8 @@ use serde_json::Value;
 
 use super::general::{Answer, END, Job, Limits};
 use super::merge::{CheckedObject, Span, merge};
-pub use super::precheck::{Fault, Unexplained, find_unexplained};
+pub(crate) use super::precheck::find_unexplained;
+pub use super::precheck::{Fault, Unexplained};
 use super::{HistoryError, in_parallel, share};
 use crate::history::{self, Event, History, Key, Moment, Operation};
 use crate::provenance::ObjectKind;

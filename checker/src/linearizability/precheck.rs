@@ -55,7 +55,7 @@ impl Unexplained {
 /// Finds the first mandatory job to return that observes a value which no job can have written by then, with that value's late
 /// writers. `brings` calls its second argument with each value that an operation writes, and `shows` with each that it
 /// observes.
-pub fn find_unexplained<O, T: Copy + Eq + Hash>(
+pub(crate) fn find_unexplained<O, T: Copy + Eq + Hash>(
     jobs: &[Job<O>],
     brings: impl Fn(&O, &mut dyn FnMut(T)),
     shows: impl Fn(&O, &mut dyn FnMut(T)),

@@ -30,7 +30,8 @@ use crate::linearizability::modelled::{Modelled, Names, Said, Translated, Unexpl
 use crate::provenance::ObjectKind;
 use crate::provenance::causes::strings::Texts;
 use crate::specification::Model;
-pub use crate::specification::kv::{Kv, KvOp};
+pub(crate) use crate::specification::kv::Kv;
+pub use crate::specification::kv::KvOp;
 
 const PIECE: Shape = Shape { expected: "a string", fits: |_, value| value.is_string() };
 const TEXT: Shape = Shape { expected: "a string", fits: |_, value| value.is_null() || value.is_string() };

@@ -28,7 +28,8 @@ use crate::linearizability::modelled::{
     Modelled, Names, Said, Translated, Unexplained, Vocabulary, Weak, find_unexplained,
 };
 use crate::provenance::ObjectKind;
-pub use crate::specification::multi_register::{MultiRegister, Txn, TxnStep};
+pub(crate) use crate::specification::multi_register::MultiRegister;
+pub(crate) use crate::specification::multi_register::{Txn, TxnStep};
 use crate::specification::register::{ABSENT, Symbol};
 
 const STEPS: &str = "a list of [\"r\", register, value] and [\"w\", register, value]";

@@ -33,7 +33,8 @@ use crate::linearizability::modelled::{
 };
 use crate::provenance::ObjectKind;
 use crate::specification::register::Symbol;
-pub use crate::specification::unordered_queue::{UnorderedQueue, UnorderedQueueOp};
+pub(crate) use crate::specification::unordered_queue::UnorderedQueue;
+pub use crate::specification::unordered_queue::UnorderedQueueOp;
 
 /// The symbol that stands for a drain's claim that the queue was empty, in a list with the elements that it returned. It is the
 /// symbol of null, which is never an element.

@@ -15,7 +15,7 @@ pub enum KvOp {
 
 /// The model of one key.
 #[derive(Debug, Clone, Copy, Default)]
-pub struct Kv;
+pub(crate) struct Kv;
 
 impl Model for Kv {
     type State = String;

@@ -5,7 +5,7 @@ use super::register::{ABSENT, Symbol};
 
 /// One step of a transaction.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-pub enum TxnStep {
+pub(crate) enum TxnStep {
     /// A read of the register with the first number, which returned the second.
     Read(Symbol, Symbol),
     /// A write to the register with the first number, which stores the second.
@@ -14,11 +14,11 @@ pub enum TxnStep {
 
 /// A transaction with its results. Its steps run in order, atomically.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
-pub struct Txn(pub Vec<TxnStep>);
+pub(crate) struct Txn(pub Vec<TxnStep>);
 
 /// The model of several registers, all absent at first.
 #[derive(Debug, Clone, Copy, Default)]
-pub struct MultiRegister;
+pub(crate) struct MultiRegister;
 
 impl Model for MultiRegister {
     /// The value of each register, without trailing absent ones.

@@ -55,7 +55,7 @@ impl UnorderedQueueOp {
 
 /// The model of one unordered queue.
 #[derive(Debug, Clone, Copy, Default)]
-pub struct UnorderedQueue;
+pub(crate) struct UnorderedQueue;
 
 impl Model for UnorderedQueue {
     /// The elements, sorted.

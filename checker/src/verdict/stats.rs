@@ -13,19 +13,19 @@ pub struct Stat(&'static str);
 
 impl Stat {
     /// Accounts whose reads were checked only against bounds.
-    pub const ACCOUNTS_ONLY_BOUNDED: Self = Self("accounts_only_bounded");
+    pub(crate) const ACCOUNTS_ONLY_BOUNDED: Self = Self("accounts_only_bounded");
     /// The time, in nanoseconds, at which the last key converged.
     pub const AGREED_AT_NS: Self = Self("agreed_at_ns");
     /// Balances that were compared with an earlier one.
-    pub const BALANCES_COMPARED: Self = Self("balances_compared");
+    pub(crate) const BALANCES_COMPARED: Self = Self("balances_compared");
     /// The cases of the workload `api`, counted by outcome.
     pub const CASES: Self = Self("cases");
     /// Search steps spent on shrinking counterexamples.
-    pub const CERTIFICATE_STEPS: Self = Self("certificate_steps");
+    pub(crate) const CERTIFICATE_STEPS: Self = Self("certificate_steps");
     /// Counterexamples that the verifier confirmed.
-    pub const CERTIFICATES_CONFIRMED: Self = Self("certificates_confirmed");
+    pub(crate) const CERTIFICATES_CONFIRMED: Self = Self("certificates_confirmed");
     /// Counterexamples that the verifier could not decide.
-    pub const CERTIFICATES_UNDECIDED: Self = Self("certificates_undecided");
+    pub(crate) const CERTIFICATES_UNDECIDED: Self = Self("certificates_undecided");
     /// Conditional writes that were applied.
     pub const CONDITIONS_HELD: Self = Self("conditions_held");
     /// Conditional writes that were rejected.
@@ -35,35 +35,35 @@ impl Stat {
     /// The checked requests of the workload `api`, counted by feature.
     pub const FEATURES: Self = Self("features");
     /// The required availability. Absent if there is none.
-    pub const FLOOR: Self = Self("floor");
+    pub(crate) const FLOOR: Self = Self("floor");
     /// Present if overdrafts were checked only against bounds.
-    pub const FUNDS_ONLY_BOUNDED: Self = Self("funds_only_bounded");
+    pub(crate) const FUNDS_ONLY_BOUNDED: Self = Self("funds_only_bounded");
     /// Eventually consistent reads that the check does not apply to.
-    pub const IGNORED_EVENTUAL_READS: Self = Self("ignored_eventual_reads");
+    pub(crate) const IGNORED_EVENTUAL_READS: Self = Self("ignored_eventual_reads");
     /// Reads of one replica that the check does not apply to.
-    pub const IGNORED_REPLICA_READS: Self = Self("ignored_replica_reads");
+    pub(crate) const IGNORED_REPLICA_READS: Self = Self("ignored_replica_reads");
     /// Old images that writes returned.
     pub const IMAGES: Self = Self("images");
     /// Indeterminate transfers that took effect after a later read.
-    pub const INDETERMINATE_LATE: Self = Self("indeterminate_late");
+    pub(crate) const INDETERMINATE_LATE: Self = Self("indeterminate_late");
     /// Indeterminate transfers that never took effect.
-    pub const INDETERMINATE_UNSEEN: Self = Self("indeterminate_unseen");
+    pub(crate) const INDETERMINATE_UNSEEN: Self = Self("indeterminate_unseen");
     /// Keys in the history.
     pub const KEYS: Self = Self("keys");
     /// Keys with an anomaly.
     pub const KEYS_INVALID: Self = Self("keys_invalid");
     /// Keys that were checked for convergence.
-    pub const KEYS_JUDGED: Self = Self("keys_judged");
+    pub(crate) const KEYS_JUDGED: Self = Self("keys_judged");
     /// Keys whose deletes can be ordered against their writes.
-    pub const KEYS_ORDERED: Self = Self("keys_ordered");
+    pub(crate) const KEYS_ORDERED: Self = Self("keys_ordered");
     /// Keys without a final read.
-    pub const KEYS_UNREAD: Self = Self("keys_unread");
+    pub(crate) const KEYS_UNREAD: Self = Self("keys_unread");
     /// Overwritten keys without versions.
-    pub const KEYS_UNVERSIONED: Self = Self("keys_unversioned");
+    pub(crate) const KEYS_UNVERSIONED: Self = Self("keys_unversioned");
     /// The replication lag of a global table, with a row for each pair of regions.
     pub const LAG: Self = Self("lag");
     /// The bound on staleness, in nanoseconds. Absent if there is none.
-    pub const MAX_NS: Self = Self("max_ns");
+    pub(crate) const MAX_NS: Self = Self("max_ns");
     /// Operations that were checked.
     pub const OPERATIONS: Self = Self("operations");
     /// The time, in nanoseconds, at which the last write or heal ended.
@@ -75,9 +75,9 @@ impl Stat {
     /// Elements of a set that a `remove` names.
     pub const REMOVED: Self = Self("removed");
     /// Removals of elements from sets.
-    pub const REMOVES: Self = Self("removes");
+    pub(crate) const REMOVES: Self = Self("removes");
     /// Whether the final reads reached every replica, as a word.
-    pub const REPLICA_COVERAGE: Self = Self("replica_coverage");
+    pub(crate) const REPLICA_COVERAGE: Self = Self("replica_coverage");
     /// A row for each restore.
     pub const RESTORES: Self = Self("restores");
     /// Reads of all accounts in one transaction.
@@ -85,9 +85,9 @@ impl Stat {
     /// Steps of the search.
     pub const STEPS: Self = Self("steps");
     /// Transfers that no later read could show.
-    pub const TRANSFERS_UNREAD: Self = Self("transfers_unread");
+    pub(crate) const TRANSFERS_UNREAD: Self = Self("transfers_unread");
     /// Elements of sets that were checked without version vectors.
-    pub const UNVERSIONED_ELEMENTS: Self = Self("unversioned_elements");
+    pub(crate) const UNVERSIONED_ELEMENTS: Self = Self("unversioned_elements");
     /// Observed values, lists or balances that the check `provenance` examined.
     pub const VALUES: Self = Self("values");
     /// Acknowledged writes.

@@ -28,7 +28,7 @@ use std::path::Path;
 
 use growler_checker::collections::collect_tree::CollectTree;
 use growler_checker::finding::NoteKind;
-use growler_results::files::audit::{Answer, Asked, Audit, AuditFile};
+use growler_results::files::audit::{Answer, Asked, Audit};
 use growler_results::files::baseline_file::BaselineFile;
 use growler_results::files::suite::{Run, SuiteFile};
 use growler_results::verdict::Verdict;
@@ -77,8 +77,8 @@ pub(crate) fn evaluate(
     }
     let (verdict, reasons) = conclude(suite, &rows);
     let (started, command) = (suite.started.clone(), suite.command.clone());
-    let mut audit = Audit::from(AuditFile { verdict, target, started, command, promises: rows });
-    audit.causes = summary::causes(&findings, &audit.table.promises);
+    let mut audit = Audit::new(verdict, target, started, command, rows);
+    audit.causes = summary::causes(&findings, &audit.promises);
     audit.notes = suite.notes.clone();
     audit.not_tested = suite.not_tested.clone();
     for outcome in &outcomes {

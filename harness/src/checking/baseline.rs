@@ -52,7 +52,7 @@ pub(crate) fn update(
 }
 
 /// The planner to store in the baseline: the `earlier` one, or the run's if there is none or `--plan` was given. So an update
-/// whose spending cap implied a random plan does not impose that on later runs. `None` for a baseline from before release 0.1.3.
+/// whose spending cap implied a random plan does not impose that on later runs. `None` if the baseline records no planner.
 pub(crate) fn planner_to_record(earlier: Option<Planner>, test: &TestFile) -> Option<Planner> {
     if test.baseline.as_ref().is_some_and(|gate| gate.is_older) {
         return None;

@@ -12,7 +12,6 @@ mod writing;
 
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::time::Instant;
 
 use growler_checker::Evaluation;
 use growler_checker::collections::collect_tree::CollectTree;
@@ -97,14 +96,11 @@ pub(super) async fn finish(context: Context, folder: RunFolder, record: Record) 
     let outcomes = loaded.recording.outcomes.clone();
     let mut checked =
         Checked { evaluation, outcomes, expectations: ending.run.test.expectations(), ..Checked::default() };
-    let assessing = Instant::now();
+    ending.measure_sensitivity(&checked, &pace).await;
     ending.assess(&mut checked).await;
     checked.unfinished.extend(ending.model_failure());
 
     let mut judgement = ending.judge(&checked);
-    // The time that the figures took is not taken from the measurement.
-    ending.measure_sensitivity(&checked, &judgement, pace.measured_by() + assessing.elapsed()).await;
-    ending.note_interruption();
     if ending.update_baseline(&checked, &judgement) {
         judgement = ending.judge(&checked);
     }
@@ -237,9 +233,11 @@ impl Ending {
 
     /// If the run passes so far, measures its sensitivity: the fraction of anomalies that the checks detect when these
     /// are inserted into copies of the history. An interruption discards the measurement.
-    async fn measure_sensitivity(&mut self, checked: &Checked, judgement: &Judgement<'_>, until: Instant) {
+    async fn measure_sensitivity(&mut self, checked: &Checked, pace: &Pace) {
         let Context { spec, interrupt, progress, .. } = &self.context;
-        if interrupt.requested() || !sensitivity::matters(checked, &self.run, &self.results(judgement)) {
+        if interrupt.requested()
+            || !sensitivity::matters(checked, &self.run, &self.results(&self.judge(checked)))
+        {
             return;
         }
         let Some(plan) = self.planning() else { return };
@@ -251,6 +249,7 @@ impl Ending {
             |check: &Report| check.findings.iter().map(|finding| finding.anomaly.clone()).collect();
         let found = checks.map(|(name, check)| (name.clone(), anomalies(check))).collect_tree();
         let seed = spec.seeds.stream("sensitivity");
+        let until = pace.measured_by();
         let long_lags = self.load.long_lags.clone();
         let step = move || sensitivity::measure_loaded(&plan(), loaded, found, long_lags, seed, until);
         let measured = tokio::select! {

@@ -58,7 +58,6 @@ impl DiskFaults {
             DiskEvent::StartFailed(reason) => {
                 return self.failed_starts.lock().push(FailedStart { node: node.to_owned(), time, reason });
             }
-            _ => return,
         }
         self.boundaries.lock().entry(node.to_owned()).or_default().push(Boundary { length, time });
     }

@@ -43,12 +43,12 @@ fn a_page_is_cut_at_one_megabyte_and_checked_again_from_the_history() {
 
 #[test]
 #[ignore = "long"]
-fn a_lost_record_matches_its_own_name_and_its_former_ones() {
+fn a_lost_record_matches_only_its_own_name() {
     let (_copy, folder) = recorded_run("stream");
     let mut lines = history_of(&folder);
     let poll = lines.iter_mut().find(|line| line["f"] == "poll" && line["value"][0].is_object()).unwrap();
     poll["value"].as_array_mut().unwrap().remove(0);
-    for (name, expected) in [("lost-stream-record", 0), ("G0-key-realtime", 0), ("stale-image", 1)] {
+    for (name, expected) in [("lost-stream-record", 0), ("G0-key-realtime", 1), ("stale-image", 1)] {
         let (exit, output) = check(&lines, &["--allow", name, "-v"]);
         let unwrapped = Vec::from_iter(output.split_whitespace()).join(" ");
         assert!(

@@ -11,7 +11,6 @@ use super::ClusterError;
 
 /// How a disk misbehaves under a running node. The default is a healthy disk.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-#[non_exhaustive]
 pub struct DiskErrors {
     /// Whatever needs new space fails with `ENOSPC`.
     pub full: bool,
@@ -26,7 +25,6 @@ pub struct DiskErrors {
 /// How stored data is damaged.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum Corruption {
     /// A few bits of a file are inverted.
     BitFlip,
@@ -36,7 +34,6 @@ pub enum Corruption {
 
 /// What a disk fault means for a node's process: see [`super::Processes::note_disk`].
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum DiskEvent {
     /// Its disk is about to fail. Until [`DiskEvent::Repaired`], the node may exit or log alarms.
     Failing,

@@ -11,7 +11,6 @@ pub type Impairments = BTreeMap<(NodeName, NodeName), Impairment>;
 /// What one direction of a link does to packets. The default does nothing.
 #[derive(Debug, Clone, Copy, PartialEq, Default, Serialize, Deserialize)]
 #[serde(default)]
-#[non_exhaustive]
 pub struct Impairment {
     /// The probability that a packet is lost.
     pub loss: f64,

@@ -8,7 +8,6 @@ use crate::network::grudge::directions;
 
 /// How a fault takes nodes out of their cluster.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Outage {
     /// Stopped: requests wait until the heal.
     Paused,

@@ -104,7 +104,7 @@ impl Share {
 /// since the run began. A fault that was never healed lasts until `run_ns`. If no recovery was measured, the period ends with the
 /// heal.
 #[must_use]
-pub fn disturbances(plan: &Plan, timings: &Timings, run_ns: u64) -> Vec<(u64, u64)> {
+pub(crate) fn disturbances(plan: &Plan, timings: &Timings, run_ns: u64) -> Vec<(u64, u64)> {
     // A fault's window opens when its injection is complete, but requests fail from the moment that it begins.
     let faults = plan.faults.iter().filter_map(|fault| {
         let (start, end) = fault.window(run_ns)?;

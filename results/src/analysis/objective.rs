@@ -30,7 +30,8 @@ use crate::files::test_file::TestFile;
 use crate::history::long::Operations;
 use crate::text::words::{count, counted, duration};
 use crate::verdict::errors::ErrorCounts;
-pub use crate::verdict::figures::{CHECK, Evaluation, Status, WindowCounts};
+pub(crate) use crate::verdict::figures::CHECK;
+pub use crate::verdict::figures::{Evaluation, Status, WindowCounts};
 use crate::verdict::figures::{
     Figure, Measurement, Metric, NEIGHBOUR_GROUPS, Performance, QUIET, SAMPLES_MIN, SURVIVOR, Scope, Unit,
 };

@@ -116,7 +116,7 @@ pub(crate) fn shown<'c>(contents: &'c Contents<'_>) -> Option<Cow<'c, Performanc
 /// run with faults has one pair for the time outside them and one for the time during them. Pairs for the quiet table, the noisy
 /// table and surviving cells follow if those were measured.
 #[must_use]
-pub fn headlines(performance: &Performance) -> Vec<(&'static str, String)> {
+pub(crate) fn headlines(performance: &Performance) -> Vec<(&'static str, String)> {
     use Metric::{Availability, Goodput, P50, P99, Slowdown, Throughput};
 
     let scopes: &[_] = match performance.faults_ns {

@@ -12,7 +12,6 @@ use serde::{Deserialize, Serialize};
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(default)]
-#[non_exhaustive]
 pub struct Changes {
     /// The regressions: anomalies that the baseline lacks, and recorded cases with a new wrong result. Cases that used to pass
     /// come first, and among them the violations. A long list is grouped by cause instead, the largest group first.
@@ -73,7 +72,6 @@ pub struct Changes {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(default)]
-#[non_exhaustive]
 pub struct Change {
     /// The name of the anomaly or warning.
     pub name: String,

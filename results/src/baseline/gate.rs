@@ -32,7 +32,6 @@ use super::{causes, marking, revision};
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(default)]
-#[non_exhaustive]
 pub struct Gate {
     /// The baseline's path.
     pub file: String,

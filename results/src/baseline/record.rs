@@ -28,7 +28,6 @@ pub(super) const CHECK_OF_CASES: &str = "api";
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(default)]
-#[non_exhaustive]
 pub struct Record {
     /// How the faults of the recording run were scheduled. Later runs use the same planner by default. May be absent.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -69,7 +68,6 @@ pub struct Record {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum Planner {
     /// By scenarios, which react to what the cluster does.
     Scenarios,
@@ -168,7 +166,7 @@ fn decided(features: &FeatureSupport) -> BTreeMap<String, bool> {
 }
 
 /// The outcome of each case of a run.
-pub fn case_outcomes(evaluation: &Evaluation) -> impl Iterator<Item = &CaseOutcome> {
+pub(crate) fn case_outcomes(evaluation: &Evaluation) -> impl Iterator<Item = &CaseOutcome> {
     cases_of(evaluation).into_iter().flat_map(|cases| &cases.outcomes)
 }
 

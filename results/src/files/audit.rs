@@ -17,7 +17,6 @@ pub use baseline::read_as_baseline;
 /// `audit.json`, and what `growler audit --json` prints.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
-#[non_exhaustive]
 pub struct Audit {
     /// How each run differs from the baseline. Absent without a baseline.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -25,9 +24,16 @@ pub struct Audit {
     /// The command that reruns one failing or undecided case of `api`, preferably a new failure. Absent if there is no such case.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rerun: Option<String>,
-    /// The verdict and the guarantees.
-    #[serde(flatten)]
-    pub table: AuditFile,
+    /// The overall verdict. A feature that is not offered counts only if it is required, or its guarantee was `kept` before.
+    pub verdict: Verdict,
+    /// What was tested: endpoints, a cluster, or the bundled store.
+    pub target: String,
+    /// When the audit began: UTC, RFC 3339.
+    pub started: String,
+    /// The arguments of `growler` that repeat the audit.
+    pub command: Vec<String>,
+    /// The guarantees, in the order of the report.
+    pub promises: Vec<Asked>,
     /// All anomalies, grouped by cause: those with something new first, then the most severe.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub causes: Vec<CauseGroup>,
@@ -77,12 +83,24 @@ pub struct Audit {
     pub baseline: Option<BTreeMap<String, Record>>,
 }
 
-impl From<AuditFile> for Audit {
-    fn from(table: AuditFile) -> Self {
+impl Audit {
+    /// An audit with only its verdict and its guarantees.
+    #[must_use]
+    pub fn new(
+        verdict: Verdict,
+        target: String,
+        started: String,
+        command: Vec<String>,
+        promises: Vec<Asked>,
+    ) -> Self {
         Self {
             changes: Vec::new(),
             rerun: None,
-            table,
+            verdict,
+            target,
+            started,
+            command,
+            promises,
             causes: Vec::new(),
             notes: BTreeMap::new(),
             not_tested: BTreeMap::new(),
@@ -100,22 +118,6 @@ impl From<AuditFile> for Audit {
             baseline: None,
         }
     }
-}
-
-/// The part of `audit.json` that holds the verdict and the guarantees.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
-pub struct AuditFile {
-    /// The overall verdict. A feature that is not offered counts only if it is required, or its guarantee was `kept` before.
-    pub verdict: Verdict,
-    /// What was tested: endpoints, a cluster, or the bundled store.
-    pub target: String,
-    /// When the audit began: UTC, RFC 3339.
-    pub started: String,
-    /// The arguments of `growler` that repeat the audit.
-    pub command: Vec<String>,
-    /// The guarantees, in the order of the report.
-    pub promises: Vec<Asked>,
 }
 
 /// A guarantee and its result.
@@ -170,7 +172,6 @@ pub enum Answer {
 /// The anomalies that one kind of defect accounts for.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
-#[non_exhaustive]
 pub struct CauseGroup {
     /// The name of the cause.
     pub cause: String,
@@ -189,7 +190,6 @@ pub struct CauseGroup {
 /// The anomalies of one name that one workload found.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
-#[non_exhaustive]
 pub struct FindingCount {
     /// The anomaly's name.
     pub anomaly: String,

@@ -78,8 +78,8 @@ impl BaselineFile {
         self.others.contains_key("promises")
     }
 
-    /// Whether a release before 0.1.3 recorded any of its workloads, as a missing `planner` shows. Runs against such a baseline
-    /// keep that release's faults and load, so that they find nothing new on an unchanged server.
+    /// Whether any of its workloads lacks `planner`. Runs against such a baseline
+    /// keep the random plan and the load that it was recorded with, so that they find nothing new on an unchanged server.
     #[must_use]
     pub fn is_older(&self) -> bool {
         self.workloads.values().any(|record| record.planner.is_none())

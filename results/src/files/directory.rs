@@ -21,7 +21,6 @@ const REPORTS: [&str; 3] = ["index.html", "junit.xml", "summary.md"];
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "lowercase")]
-#[non_exhaustive]
 pub enum Kind {
     /// The output of `growler test`.
     #[default]

@@ -16,7 +16,7 @@ use growler_checker::anomaly::{
 
 use super::contents::RecordedRun;
 use super::test_file::TestFile;
-use crate::verdict::{Expectations, Results};
+use crate::verdict::{Expectations, Results, Verdict};
 
 /// Each anomaly that has former names, with those names.
 const FORMER_NAMES: [(&str, &[&str]); 14] = [
@@ -39,17 +39,22 @@ const FORMER_NAMES: [(&str, &[&str]); 14] = [
 /// The `--allow` and `--expect` of the run that stored `test` and `results`, in today's names.
 #[must_use]
 pub fn recorded_expectations(test: &TestFile, results: &Results) -> Expectations {
-    let Expectations { allow, expect } = test.expectations();
-    Expectations { allow: with_specific_names(allow, results), expect: with_specific_names(expect, results) }
+    let recorded = test.expectations();
+    let Expectations { allow, expect } = recorded.clone();
+    Expectations {
+        allow: with_specific_names(allow, &recorded, results),
+        expect: with_specific_names(expect, &recorded, results),
+    }
 }
 
-fn with_specific_names(mut names: Vec<String>, results: &Results) -> Vec<String> {
+fn with_specific_names(mut names: Vec<String>, recorded: &Expectations, results: &Results) -> Vec<String> {
     let found = || results.findings_of_all_checks().map(|finding| finding.anomaly.kind.as_str());
     let accepted = |specific: &str, name: &str| {
-        if found().any(|kind| kind == specific) {
-            results.allowed.iter().any(|allowed| allowed == specific)
-        } else {
-            found().any(|kind| admits(name, kind))
+        match results.findings_of_all_checks().find(|finding| finding.name() == specific) {
+            // If another option or the baseline accepted it, only a pass shows that the former name matched too.
+            Some(finding) if recorded.permit_finding(finding) => results.verdict == Verdict::Pass,
+            Some(_) => results.allowed.iter().any(|allowed| allowed == specific),
+            None => found().any(|kind| admits(name, kind)),
         }
     };
     for (specific, formers) in FORMER_NAMES {
@@ -73,5 +78,26 @@ impl RecordedRun {
         }
         let results = self.folder.read_json(&self.folder.results_json()).ok().flatten();
         results.map_or(recorded, |results| recorded_expectations(&self.test, &results))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use growler_checker::finding::{Facts, Finding};
+    use growler_checker::verdict::Anomaly;
+
+    use super::*;
+    use crate::judge::tests::Input;
+    use crate::verdict::findings::run_report;
+
+    #[test]
+    fn an_expected_anomaly_that_was_missing_stays_missing() {
+        let options = serde_json::json!({"allow": [MISSING_INDEX_ENTRY], "expect": [STALE_READ]});
+        let test = TestFile { options: options.as_object().cloned().unwrap(), ..TestFile::default() };
+        let mut input = Input::default();
+        let finding = Finding::of(Anomaly::claim(MISSING_INDEX_ENTRY, &[]), Facts::Unstated);
+        input.checked.evaluation.add_report("index", run_report([finding]));
+        input.checked.expectations = test.expectations();
+        assert_eq!(recorded_expectations(&test, &input.results()), test.expectations());
     }
 }

@@ -102,7 +102,7 @@ impl Log {
         Self { name, path, size, directory, is_withheld: false, times_bytes_max: 0, times: OnceLock::new() }
     }
 
-    /// The capture times, read on first use. Runs of earlier releases have none.
+    /// The capture times, read on first use. A run may have none.
     pub(crate) fn times(&self) -> Result<&Times, &io::Error> {
         let read = || {
             let file = run_file::open(&self.directory, self.path.with_extension("times"))?;

@@ -8,7 +8,6 @@ pub use crate::verdict::busy_time::BusyPeriod;
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(default)]
-#[non_exhaustive]
 pub struct OutsideCpu {
     /// The length of the measurement, ns.
     pub measured_ns: u64,

@@ -262,7 +262,7 @@ impl RunFolder {
     ///
     /// # Errors
     /// [`RunError::Io`] when it cannot be written. The old file is then unchanged.
-    pub fn write_bytes(&self, path: &Path, bytes: &[u8]) -> Result<(), RunError> {
+    pub(crate) fn write_bytes(&self, path: &Path, bytes: &[u8]) -> Result<(), RunError> {
         replace_file(path, bytes)
     }
 

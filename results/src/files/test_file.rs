@@ -113,7 +113,6 @@ pub struct TestFile {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(default)]
-#[non_exhaustive]
 pub struct Outage {
     /// Its start, ns since the run began. 0 if it began before this window.
     #[serde(deserialize_with = "timestamp::read")]
@@ -132,7 +131,6 @@ pub struct Outage {
 /// A Rust program that uses growler as a library.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
-#[non_exhaustive]
 pub struct Program {
     /// The command that starts the program, if it accepts growler's commands (`Test::main`). Null for `Test::run`.
     pub command: Option<String>,
@@ -149,7 +147,6 @@ impl Program {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(default)]
-#[non_exhaustive]
 pub struct Neighbours {
     /// The prefix of the noisy table's keys.
     pub noisy_prefix: String,
@@ -174,7 +171,6 @@ impl Neighbours {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(default)]
-#[non_exhaustive]
 pub struct Pacing {
     /// How late growler's periodic timer fired, ns, by percentile: `p50` to `max`.
     delays_ns: BTreeMap<String, u64>,
@@ -338,7 +334,7 @@ pub struct PartRecovery {
     pub acked_ns: Option<u64>,
 }
 
-/// The default kind of probe. Earlier releases probed only with writes.
+/// The kind of a probe that does not name its own.
 fn write() -> String {
     "write".to_owned()
 }

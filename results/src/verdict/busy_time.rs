@@ -16,7 +16,6 @@ use crate::text::words::duration;
 /// A period in which the run competed with other processes for the CPU.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
-#[non_exhaustive]
 pub struct BusyPeriod {
     /// Its start, ns since the run began.
     pub start_ns: u64,

@@ -18,7 +18,6 @@ const FAILED_MIN: u64 = 5;
 /// The requests of a run's main phase that failed while no fault was active. False conditions and conflicts are not failures.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
-#[non_exhaustive]
 pub struct FailedRequests {
     /// The number of requests that were made while no fault was active.
     pub requests: u64,

@@ -18,7 +18,6 @@ use crate::text::words::duration;
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(default)]
-#[non_exhaustive]
 pub struct Performance {
     /// Whether requests had scheduled start times (`--rate`). Latency is then measured from those times.
     pub open_loop: bool,
@@ -43,7 +42,6 @@ pub struct Performance {
 /// The value of a figure.
 #[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
-#[non_exhaustive]
 pub struct Measurement {
     /// Nanoseconds for a time, requests per second for throughput, a fraction for availability and goodput, or a factor for
     /// slowdown. Infinite (null in JSON) for a percentile that falls on an unserved request, and if the system never recovered.
@@ -100,7 +98,6 @@ impl Performance {
 /// A run's result for one service level objective (`--slo`).
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
-#[non_exhaustive]
 pub struct Evaluation {
     /// The objective, such as `read.p99<10ms`.
     pub objective: String,
@@ -119,7 +116,6 @@ pub struct Evaluation {
 /// The counts for one objective in one window of `growler watch`.
 #[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
-#[non_exhaustive]
 pub struct WindowCounts {
     /// The number of requests, or for recovery the number of heals.
     pub samples: u64,
@@ -142,7 +138,6 @@ impl WindowCounts {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "lowercase")]
-#[non_exhaustive]
 pub enum Status {
     /// The figure is within the limit.
     Met,
@@ -165,7 +160,7 @@ impl Status {
 }
 
 /// The name of the check that holds missed objectives.
-pub const CHECK: &str = "objectives";
+pub(crate) const CHECK: &str = "objectives";
 
 /// The name of the check that goodput recovers after a surge.
 pub(crate) const GOODPUT: &str = "goodput";
@@ -184,7 +179,6 @@ pub const NEIGHBOUR_GROUPS: &[&str] = &[BASELINE, QUIET, NOISY, SURVIVOR];
 
 /// Identifies a performance figure by operation, scope and metric, such as `read.healthy.p99`.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
-#[non_exhaustive]
 pub struct Figure {
     /// The kind of operation, a history's `f`. `None` for all kinds.
     pub operation: Option<String>,
@@ -196,7 +190,6 @@ pub struct Figure {
 
 /// The part of a run that a figure covers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
-#[non_exhaustive]
 pub enum Scope {
     /// The whole main phase.
     Overall,
@@ -208,7 +201,6 @@ pub enum Scope {
 
 /// The quantity that a figure measures.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
-#[non_exhaustive]
 pub enum Metric {
     /// Median latency.
     P50,
@@ -236,7 +228,6 @@ pub enum Metric {
 
 /// The unit of a metric's values.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Unit {
     /// Nanoseconds.
     Nanoseconds,
@@ -315,7 +306,7 @@ impl Metric {
 
     /// For a latency, its percentile in thousandths: 990 for `p99`, 1000 for `max`. `None` for other metrics.
     #[must_use]
-    pub fn permille(self) -> Option<u64> {
+    pub(crate) fn permille(self) -> Option<u64> {
         match self {
             Self::P50 => Some(500),
             Self::P90 => Some(900),
@@ -340,7 +331,7 @@ impl Metric {
 
     /// Whether a higher value is the better one.
     #[must_use]
-    pub fn higher_is_better(self) -> bool {
+    pub(crate) fn higher_is_better(self) -> bool {
         matches!(self.unit(), Unit::PerSecond | Unit::Share)
     }
 

@@ -32,12 +32,6 @@ impl Ending {
         Self::stored(FinalCoverage::of_run(operations, from_ns, None), ours)
     }
 
-    /// Like `of`, for a custom model whose read-only functions are `reads`.
-    #[must_use]
-    pub fn with_reads(operations: &[Operation<'_>], from_ns: u64, ours: bool, reads: &[&str]) -> Self {
-        Self::stored(FinalCoverage::of_run(operations, from_ns, Some(reads)), ours)
-    }
-
     pub(super) fn stored(coverage: FinalCoverage, ours: bool) -> Self {
         let FinalCoverage { keys, failed, not_attempted, example, .. } = coverage;
         Self { keys, unanswered: failed, unasked: not_attempted, first: example, ours }

@@ -74,7 +74,7 @@ impl FailureReason {
 /// Formats a sorted table of reasons as one pair for each function and outcome: a label such as `cas fail`, and a list of the
 /// first `LISTED_MAX` reasons with their counts, followed by the count of the rest.
 #[must_use]
-pub fn failure_lines(table: &[FailureReason]) -> Vec<(String, String)> {
+pub(crate) fn failure_lines(table: &[FailureReason]) -> Vec<(String, String)> {
     let same = |a: &FailureReason, b: &FailureReason| (&a.f, a.kind) == (&b.f, b.kind);
     let line = |rows: &[FailureReason]| {
         let mut reasons: Vec<_> =
@@ -130,15 +130,6 @@ pub struct Refused {
 }
 
 impl Refused {
-    /// Counts the operations that were rejected as invalid, for each function that has any. `is_refusal(name, message)` says
-    /// whether an error is such a rejection.
-    #[must_use]
-    pub fn by_function(events: &[Event], is_refusal: impl Fn(&str, &str) -> bool) -> BTreeMap<String, Self> {
-        let mut outcomes = Outcomes::default();
-        outcomes.add(events, is_refusal);
-        outcomes.refused()
-    }
-
     /// A message if more than one in `ONE_IN` operations of the function `f` was rejected, which makes the run vacuous.
     pub(crate) fn too_many(&self, f: &str) -> Option<String> {
         let Self { count: refused, of, reason } = self;
@@ -263,7 +254,7 @@ impl Outcomes {
 
     /// The errors of the requests that were not served, from the start of the final reads on.
     #[must_use]
-    pub fn unserved_final_reads(&self) -> &ErrorCounts {
+    pub(crate) fn unserved_final_reads(&self) -> &ErrorCounts {
         &self.unserved_final_reads
     }
 
@@ -371,7 +362,9 @@ mod tests {
                 ended("cas", EventType::Fail, json!(["ValidationException", "unsupported"]), times),
                 ended("cas", EventType::Fail, json!("condition-failed"), 200 - times),
             ];
-            Refused::by_function(&history.concat(), refuse)
+            let mut outcomes = Outcomes::default();
+            outcomes.add(&history.concat(), refuse);
+            outcomes.refused()
         };
         assert_eq!(refused(0), BTreeMap::new());
         assert_eq!(refused(2)["cas"].too_many("cas"), None);

@@ -18,7 +18,6 @@ use crate::text::words::seconds;
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(default)]
-#[non_exhaustive]
 pub struct FinalPlacement {
     /// How long growler waited for the placement to settle, ns.
     pub waited_ns: u64,
@@ -36,7 +35,6 @@ pub struct FinalPlacement {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(default)]
-#[non_exhaustive]
 pub struct CellPlacement {
     /// The cell's name. Null for a cluster without cells.
     pub cell: Option<String>,
@@ -54,7 +52,6 @@ pub struct CellPlacement {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(default)]
-#[non_exhaustive]
 pub struct PartitionPlacement {
     /// Its name.
     pub name: String,

@@ -82,7 +82,6 @@ pub struct Results {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum Limitation {
     /// The server states that it lacks the feature.
     NotOffered,
@@ -102,7 +101,7 @@ pub(crate) fn counts_by_name(check: &Report) -> BTreeMap<&str, u64> {
 /// The number of keys on which a check found anomalies: ` on 2 of 40 keys`. Empty if there are none, or if the check counted
 /// fewer than two keys.
 #[must_use]
-pub fn on_keys(check: &Report) -> String {
+pub(crate) fn on_keys(check: &Report) -> String {
     let count = |stat| check.stats.number(stat).unwrap_or(0);
     match (count(Stat::KEYS_INVALID), count(Stat::KEYS)) {
         (0, _) | (_, 0 | 1) => String::new(),

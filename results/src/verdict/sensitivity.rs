@@ -18,11 +18,11 @@ use crate::text::words::join_and;
 
 /// The minimum number of possible positions in the history for a kind of mutation to affect the verdict. At least this many are
 /// tried.
-pub const PLACES_MIN: u64 = LEAST;
+pub(crate) const PLACES_MIN: u64 = LEAST;
 
 /// For each kind of mutation, the counts of the check that detected the largest fraction. `measured` is keyed by check name.
 #[must_use]
-pub fn by_kind(measured: &BTreeMap<String, Sensitivity>) -> BTreeMap<&str, &Tally> {
+pub(crate) fn by_kind(measured: &BTreeMap<String, Sensitivity>) -> BTreeMap<&str, &Tally> {
     let mut kinds: BTreeMap<&str, &Tally> = BTreeMap::new();
     for (kind, tally) in measured.values().flat_map(|sensitivity| &sensitivity.kinds) {
         let best = kinds.entry(kind).or_insert(tally);

@@ -33,7 +33,6 @@ use crate::verdict::Results;
 
 /// Why there is no bug report.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum ReproError {
     /// A file of the run cannot be read.
     #[error(transparent)]
@@ -54,7 +53,6 @@ pub enum ReproError {
 
 /// The bug report and script of one finding.
 #[derive(Debug)]
-#[non_exhaustive]
 pub struct Repro {
     /// The finding's number.
     pub number: usize,

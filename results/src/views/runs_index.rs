@@ -21,7 +21,6 @@ use crate::files::run::RunError;
 /// What `growler runs --json` prints.
 #[derive(Debug, Clone, Serialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
-#[non_exhaustive]
 pub struct Listing {
     /// The path of the index page. Null if none was written.
     pub index: Option<String>,

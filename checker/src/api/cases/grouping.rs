@@ -217,7 +217,7 @@ fn details(features: Features) -> Vec<Feature> {
 /// Groups the failures of a history without cases, by their kinds and features. Returns the simplest failure of each
 /// group, with the size of the group.
 #[must_use]
-pub fn group_by_features<'a>(failures: impl Iterator<Item = &'a Failure>) -> Vec<(&'a Failure, u64)> {
+pub(crate) fn group_by_features<'a>(failures: impl Iterator<Item = &'a Failure>) -> Vec<(&'a Failure, u64)> {
     let mut failures: Vec<_> = failures.collect();
     failures.index_sort_by_key(|one| (!one.is_reproduced, one.features.iter().count(), one.requests.len()));
 

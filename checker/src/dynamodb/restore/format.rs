@@ -40,7 +40,6 @@ pub enum Source {
 
 /// The request of a restore, and the bounds that it is checked against.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Request {
     /// The state to restore.
     pub source: Source,
@@ -72,7 +71,6 @@ impl Request {
 
 /// The scans of a restored table. A row is `[key, value]`, and may have further elements.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Contents {
     /// The rows of the table.
     pub items: Vec<Value>,

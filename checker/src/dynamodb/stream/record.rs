@@ -11,7 +11,6 @@ use crate::dynamodb::item::{integer, shorten};
 
 /// One change of an item, as the stream delivered it. A field that the server left out is null.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct StreamRecord {
     /// The shard that was read.
     #[serde(default)]

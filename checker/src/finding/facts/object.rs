@@ -7,7 +7,8 @@ mod counter;
 mod durability;
 pub(super) mod quoting;
 
-pub use counter::{CounterCause, CounterFault, number};
+pub use counter::number;
+pub(crate) use counter::{CounterCause, CounterFault};
 use serde_json::Value;
 
 use crate::anomaly::Anomaly;

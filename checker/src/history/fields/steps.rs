@@ -23,7 +23,6 @@ const LIST: u64 = 3;
 
 /// A key, a value or a list element in a plain step.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Scalar<'t> {
     /// JSON's null.
     Null,

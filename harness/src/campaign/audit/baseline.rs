@@ -43,7 +43,7 @@ fn trusted_record(outcome: &Outcome) -> Option<&Record> {
 
 /// Ends an update: removes the workloads that the server no longer offers, which later audits would still demand.
 pub(crate) fn forget_unoffered(path: &Path, given: &BaselineFile, audit: &Audit) -> Result<(), RunError> {
-    let Some(offered) = audit.baseline.as_ref().filter(|_| audit.table.verdict == Verdict::Pass) else {
+    let Some(offered) = audit.baseline.as_ref().filter(|_| audit.verdict == Verdict::Pass) else {
         return Ok(());
     };
 

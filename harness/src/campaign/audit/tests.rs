@@ -128,7 +128,7 @@ impl Runs {
     fn audit(&self) -> Audit {
         let mut suite = self.suite.clone();
         let audit = evaluate(&mut suite, String::new(), self.directory.path(), &self.selection, None);
-        let verdict = audit.table.verdict;
+        let verdict = audit.verdict;
         assert_eq!((suite.verdict, audit.reasons.is_empty()), (Some(verdict), verdict == Pass));
         let xml = junit::render(&suite).unwrap();
         assert_eq!(!xml.contains("<error") && !xml.contains("<failure"), verdict == Pass, "{xml}");
@@ -148,7 +148,7 @@ impl Runs {
 }
 
 fn rows(audit: &Audit, answer: Answer) -> Vec<&str> {
-    audit.table.promises.iter().filter(|row| row.answer == answer).map(|row| row.workload.as_str()).collect()
+    audit.promises.iter().filter(|row| row.answer == answer).map(|row| row.workload.as_str()).collect()
 }
 
 const NOT_OFFERED: &str = "not-offered";
@@ -167,21 +167,21 @@ fn lines(audit: &Audit) -> Vec<String> {
 fn a_limitation_passes_and_any_other_obstacle_does_not() {
     let runs = Runs::new().rejected("bank", NOT_OFFERED).rejected("ttl", UNTESTABLE);
     let audit = runs.audit();
-    assert_eq!((audit.table.verdict, rows(&audit, NotOffered)), (Pass, vec!["bank"]));
+    assert_eq!((audit.verdict, rows(&audit, NotOffered)), (Pass, vec!["bank"]));
     assert_eq!(rows(&audit, NotShown), ["ttl"]);
-    assert_eq!(runs.ended("set", Vacuous, &[]).audit().table.verdict, Vacuous);
+    assert_eq!(runs.ended("set", Vacuous, &[]).audit().verdict, Vacuous);
     let typo = Runs::new().rejected("bank", "").audit();
-    assert_eq!((typo.table.verdict, rows(&typo, NotOffered)), (Usage, vec![]));
+    assert_eq!((typo.verdict, rows(&typo, NotOffered)), (Usage, vec![]));
     let mut defective = Runs::new().rejected("bank", NOT_OFFERED);
     defective.run("bank").also.push(Internal);
-    assert_eq!(defective.audit().table.verdict, Internal);
+    assert_eq!(defective.audit().verdict, Internal);
 }
 
 #[test]
 fn an_audit_that_tested_nothing_is_vacuous() {
     let runs = GUARANTEES.iter().fold(Runs::new(), |runs, all| runs.rejected(all.workload, NOT_OFFERED));
     let audit = runs.audit();
-    assert_eq!((audit.table.verdict, audit.reasons), (Vacuous, names(&["no guarantee was tested"])));
+    assert_eq!((audit.verdict, audit.reasons), (Vacuous, names(&["no guarantee was tested"])));
 }
 
 #[test]
@@ -189,12 +189,12 @@ fn what_is_required_or_in_the_baseline_must_be_decided() {
     for (reason, verdict) in [(NOT_OFFERED, Violation), (UNTESTABLE, Vacuous)] {
         for (recorded, expected) in [(true, verdict), (false, Pass)] {
             let runs = Runs::new().rejected("bank", reason).gated("bank", recorded);
-            assert_eq!(runs.audit().table.verdict, expected, "{reason}");
+            assert_eq!(runs.audit().verdict, expected, "{reason}");
         }
         let mut runs = Runs::new().rejected("bank", reason);
         for (required, expected) in [("bank", verdict), ("all", verdict), ("set", Pass)] {
             runs.selection.require = names(&[required]);
-            assert_eq!(runs.audit().table.verdict, expected, "{required}");
+            assert_eq!(runs.audit().verdict, expected, "{required}");
         }
     }
 }
@@ -205,11 +205,11 @@ fn an_optional_row_fails_only_with_a_violation_unless_it_is_named() {
         let mut runs = Runs::new().ended("restore", verdict, &[]);
         runs.selection.require = names(&["all"]);
         let audit = runs.audit();
-        assert_eq!((audit.table.verdict, rows(&audit, NotShown)), (Pass, vec!["restore"]));
+        assert_eq!((audit.verdict, rows(&audit, NotShown)), (Pass, vec!["restore"]));
         runs.selection.include = names(&["restore"]);
-        assert_eq!(runs.audit().table.verdict, verdict);
+        assert_eq!(runs.audit().verdict, verdict);
     }
-    assert_eq!(Runs::new().found("restore", "restore-missing-write", "").audit().table.verdict, Violation);
+    assert_eq!(Runs::new().found("restore", "restore-missing-write", "").audit().verdict, Violation);
 }
 
 #[test]
@@ -251,7 +251,7 @@ fn the_calls_in_the_history_decide_which_guarantee_is_broken() {
 #[test]
 fn an_anomaly_that_fits_no_row_fails() {
     let audit = Runs::new().found("set", "node-crashed", "").audit();
-    assert_eq!((audit.table.verdict, rows(&audit, Broken)), (Violation, vec![]));
+    assert_eq!((audit.verdict, rows(&audit, Broken)), (Violation, vec![]));
 }
 
 #[test]
@@ -268,8 +268,8 @@ fn a_violation_whose_files_are_unreadable_still_fails() {
     let runs = Runs::new().found("register", "lost-write", "PutItem");
     std::fs::remove_file(runs.directory.path().join("register/history.jsonl")).unwrap();
     let audit = runs.audit();
-    assert_eq!(audit.table.verdict, Violation);
-    assert!(audit.table.promises[1].grounds().contains("cannot be read"));
+    assert_eq!(audit.verdict, Violation);
+    assert!(audit.promises[1].grounds().contains("cannot be read"));
 }
 
 #[test]
@@ -337,7 +337,7 @@ const ADD: &[Feature] = &[Feature::UpdateItem, Feature::Add];
 fn a_defect_of_one_client_comes_first_and_is_not_called_a_race() {
     let audit = Runs::new().mismatched(ADD).found("counter", "lost-increment", "UpdateItem").audit();
     assert_eq!((rows(&audit, Broken), rows(&audit, NotShown)), (vec!["api"], vec!["counter"]));
-    assert_eq!((audit.table.promises[0].workload.as_str(), audit.causes.len()), ("api", 1));
+    assert_eq!((audit.promises[0].workload.as_str(), audit.causes.len()), ("api", 1));
     assert_eq!((audit.features["ADD"], audit.features["REMOVE"]), (7, 0));
     for report in [lines(&audit).join("\n"), audit.page().unwrap()] {
         assert!(
@@ -357,7 +357,7 @@ fn by_default_a_guarantee_is_kept_only_if_its_races_occurred() {
 
     for (requires_races, answer, verdict) in [(true, NotShown, Vacuous), (false, Kept, Pass)] {
         runs.selection.requires_races = requires_races;
-        let AuditFile { verdict: found, promises, .. } = runs.audit().table;
+        let Audit { verdict: found, promises, .. } = runs.audit();
         let row = promises.iter().find(|row| row.workload == "upsert").unwrap();
         assert_eq!((row.answer, found), (answer, verdict));
     }

@@ -72,7 +72,8 @@ impl Ending {
         self.guard.run("the exchanges are lost", step).await
     }
 
-    /// Writes `test.json` and `results.json`, and returns the results. A failed write is a further reason.
+    /// Writes `test.json` and `results.json`, and returns the results. A failed write stays a reason, even if a later one
+    /// succeeds.
     fn keep(&mut self, judgement: &mut Judgement<'_>) -> Results {
         self.run.test.end = Some(EndFile::new(self.run.end.clone(), &self.run.test.notes));
         let folder = &self.run.folder;

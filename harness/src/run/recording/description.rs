@@ -14,7 +14,7 @@ use crate::spec::{ORDERED_WRITES, PLAN_SCENARIOS, TestSpec, UserClient, stored, 
 /// `--plan`.
 const NOT_SETTINGS: [&str; 6] = ["wait", "allow-remote", "cacert", "plan", "out", "json"];
 
-/// The key of `versions` that identifies the build (`harness/build.rs`). Earlier releases lack it.
+/// The key of `versions` that identifies the build (`harness/build.rs`). It may be absent.
 pub(crate) const BUILD: &str = "growler-build";
 
 /// The `versions` of `test.json` and `suite.json`: growler's release number and its build identifier, by name.

@@ -137,7 +137,7 @@ fn keeps_random_planner(spec: &TestSpec) -> Option<&'static str> {
     causes.into_iter().find_map(|(applies, cause)| applies.then_some(cause))
 }
 
-/// Whether a baseline calls for the random planner: it is from an older release, is one of `api` (whose cases decide the run's
+/// Whether a baseline calls for the random planner: it records no planner, is one of `api` (whose cases decide the run's
 /// length), or was recorded under that planner although a scenario applies to this run.
 fn has_timed_faults(gate: &Gate, spec: &TestSpec) -> bool {
     // A run without scenarios records that planner too, although it had the flexible duration.

@@ -30,9 +30,7 @@ impl Audit {
     /// A record for each workload that decided its guarantee or found an anomaly. The others need not be testable later.
     fn records(&self) -> BTreeMap<String, Record> {
         let mut records: BTreeMap<String, Record> = BTreeMap::new();
-        for row in
-            self.table.promises.iter().filter(|row| matches!(row.answer, Answer::Kept | Answer::Broken))
-        {
+        for row in self.promises.iter().filter(|row| matches!(row.answer, Answer::Kept | Answer::Broken)) {
             records.entry(row.workload.clone()).or_default().anomalies.extend(row.anomalies.keys().cloned());
         }
         // No row lists side effects, or anomalies that break no guarantee.

@@ -34,7 +34,6 @@ const SET_UP_MAX: usize = 32;
 
 /// One request and its response, unparsed and unredacted.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct RawExchange {
     /// The API call, such as `PutItem`.
     pub api: std::borrow::Cow<'static, str>,

@@ -354,7 +354,6 @@ pub struct Shard {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(default)]
-#[non_exhaustive]
 pub struct Merge {
     /// The number of shards.
     pub shards: u32,

@@ -14,7 +14,6 @@ use crate::verdict::node_events::{NodeEvent, Time};
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(default)]
-#[non_exhaustive]
 pub struct Disruptions {
     /// The number of leader changes, in the partition that had the most. Null if no partition has a single known leader.
     pub failovers: Option<u64>,

@@ -71,7 +71,7 @@ impl Audit {
     fn cause_view(&self, group: &CauseGroup, runs: &SuiteRuns) -> Value {
         let has_found_it =
             |row: &&Asked| group.findings.iter().any(|finding| finding.workload == row.workload);
-        let rows: Vec<_> = self.table.promises.iter().filter(has_found_it).collect();
+        let rows: Vec<_> = self.promises.iter().filter(has_found_it).collect();
         let examples: Vec<_> = group.examples(runs).iter().map(DiagnosticView::from).collect();
         Value::from(Serde((group, group.facts(), rows, examples, group.label())))
     }
@@ -86,14 +86,14 @@ impl Summary {
     pub fn audit_page(&self, audit: &Audit, runs: &SuiteRuns) -> Result<String, ReportError> {
         let page = context! {
             style => Value::from_safe_string(format!("{STYLE}\n{SUITE_STYLE}")),
-            target => audit.table.target.clone(),
-            started => words::moment(&audit.table.started),
+            target => audit.target.clone(),
+            started => words::moment(&audit.started),
             exercised => audit.exercised(),
             features => Value::from(Serde(Vec::from_iter(audit.features.clone()))),
             omissions => audit.omissions(),
             limits => audit.limits.clone(),
             causes => audit.causes.iter().map(|group| audit.cause_view(group, runs)).collect::<Vec<_>>(),
-            rows => audit.table.promises.iter().map(|row| audit.row_view(row)).collect::<Vec<_>>(),
+            rows => audit.promises.iter().map(|row| audit.row_view(row)).collect::<Vec<_>>(),
         };
         render_page(&TEMPLATES, self, page)
     }
@@ -104,7 +104,7 @@ mod tests {
     use std::collections::BTreeMap;
 
     use super::*;
-    use crate::files::audit::{Answer, AuditFile};
+    use crate::files::audit::Answer;
     use crate::verdict::Verdict;
 
     #[test]
@@ -124,18 +124,14 @@ mod tests {
         };
         let broken =
             Asked { anomalies: [("torn-read".to_owned(), 3)].into(), ..asked("two", Answer::Broken) };
-        let audit = AuditFile {
-            verdict: Verdict::Violation,
-            target: "http://127.0.0.1:8000".to_owned(),
-            started: "2026-12-20T04:00:00Z".to_owned(),
-            command: vec!["audit".to_owned()],
-            promises: vec![asked("one", Answer::Kept), broken, asked("three", Answer::NotOffered)],
-        };
+        let promises = vec![asked("one", Answer::Kept), broken, asked("three", Answer::NotOffered)];
+        let (target, started) = ("http://127.0.0.1:8000".to_owned(), "2026-12-20T04:00:00Z".to_owned());
+        let audit = Audit::new(Verdict::Violation, target, started, vec!["audit".to_owned()], promises);
         let row = |at: usize| (audit.promises[at].answer.words(), audit.promises[at].grounds());
         assert_eq!(row(0), ("kept", "1\u{202f}234 operations, 56 races, sensitivity 0.98".to_owned()));
         assert_eq!(row(1), ("broken", "torn-read (3)".to_owned()));
         assert!(row(2).0 == "not offered" && row(2).1.starts_with("it does not offer"));
-        let page = Audit::from(audit).page().unwrap();
+        let page = audit.page().unwrap();
         assert!(
             page.contains("torn-read (3)") && page.contains("&lt;b&gt;this") && !page.contains("<b>this")
         );

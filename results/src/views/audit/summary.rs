@@ -31,11 +31,11 @@ impl Summary {
         let findings = audit.diagnostics(runs);
         let reports = bug_reports(runs).filter(|_| findings.iter().any(|finding| !finding.is_accepted()));
         let tested = audit.tested() + &runs.under_faults();
-        let mut scope = vec![Fact::new("target", &audit.table.target), Fact::new("tested", tested)];
+        let mut scope = vec![Fact::new("target", &audit.target), Fact::new("tested", tested)];
         scope.extend(runs.provoked().map(|provoked| Fact::new("provoked", provoked)));
 
         let mut summary = Self {
-            verdict: Some(audit.table.verdict),
+            verdict: Some(audit.verdict),
             name: "audit".to_owned(),
             lead: audit.lead(),
             reasons: audit.reasons.clone(),
@@ -45,13 +45,13 @@ impl Summary {
             outcomes: [accepted_totals(&audit.counts()), audit.outcomes()].concat(),
             findings,
             next: Vec::from_iter(reports),
-            again: vec![Command::repeat(rerun_line(&audit.table.command))],
+            again: vec![Command::repeat(rerun_line(&audit.command))],
             ..Self::default()
         };
         summary.add_reruns(audit.rerun.iter());
         summary.add_coverage(audit);
         summary.add_audit_notes(audit);
-        if audit.table.verdict == Verdict::Violation && audit.changes.iter().any(Changes::is_worse) {
+        if audit.verdict == Verdict::Violation && audit.changes.iter().any(Changes::is_worse) {
             summary.reduce_to_regressions(audit);
         }
         summary
@@ -104,20 +104,15 @@ impl Summary {
 
 impl Audit {
     fn with_answer(&self, answer: Answer) -> Vec<&str> {
-        self.table
-            .promises
-            .iter()
-            .filter(|row| row.answer == answer)
-            .map(|row| row.workload.as_str())
-            .collect()
+        self.promises.iter().filter(|row| row.answer == answer).map(|row| row.workload.as_str()).collect()
     }
 
     /// How many guarantees were decided: `3 guarantees`, or `1 of 3 guarantees` if the others were undecided or not
     /// offered.
     fn tested(&self) -> String {
-        let all = counted(self.table.promises.len(), "guarantee");
+        let all = counted(self.promises.len(), "guarantee");
         let decided = self.with_answer(Answer::Kept).len() + self.with_answer(Answer::Broken).len();
-        if decided == self.table.promises.len() { all } else { format!("{decided} of {all}") }
+        if decided == self.promises.len() { all } else { format!("{decided} of {all}") }
     }
 
     fn lead(&self) -> String {
@@ -131,7 +126,7 @@ impl Audit {
             _ => format!("{broken} of {offered} broken"),
         };
 
-        if self.table.verdict == Verdict::Pass && !self.changes.is_empty() {
+        if self.verdict == Verdict::Pass && !self.changes.is_empty() {
             format!("No worse than the baseline: {tally}.")
         } else if self.changes.iter().any(Changes::is_worse) {
             format!("The audit found failures that the baseline does not have: {tally}.")
@@ -146,7 +141,7 @@ impl Audit {
     fn outcomes(&self) -> Vec<Fact> {
         let mut facts = Vec::new();
         for answer in ANSWERS {
-            let rows = self.table.promises.iter().filter(|row| row.answer == answer);
+            let rows = self.promises.iter().filter(|row| row.answer == answer);
             let names: Vec<_> = rows.map(|row| self.name_with_standing(row)).collect();
             facts.extend((!names.is_empty()).then(|| Fact::new(answer.words(), names.join(", "))));
         }
@@ -172,7 +167,7 @@ impl Audit {
     /// already explain the broken ones.
     fn guarantees(&self) -> Table {
         let mut rows = Vec::new();
-        for row in &self.table.promises {
+        for row in &self.promises {
             let is_unexplained = row.answer == Answer::NotShown && !row.known;
             let cells = vec![row.workload.clone(), row.answer.words().to_owned(), self.evidence(row)];
             rows.push(TableRow {
@@ -199,7 +194,7 @@ impl Audit {
             return format!("{}: {}{}", row.promise, self.grounds(row), share.unwrap_or_default());
         }
         // An unreachable server gives every row the same long reason.
-        let first = self.table.promises.iter().find(|other| other.grounds() == row.grounds());
+        let first = self.promises.iter().find(|other| other.grounds() == row.grounds());
         match first.filter(|first| first.workload != row.workload && !row.reasons.is_empty()) {
             Some(first) => format!("the same as {}", first.workload),
             None => clip(&row.grounds(), REASON_CHARS_MAX),

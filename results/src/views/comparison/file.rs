@@ -10,7 +10,6 @@ use crate::verdict::Verdict;
 /// The differences between a baseline A and a candidate B.
 #[derive(Debug, Clone, Serialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
-#[non_exhaustive]
 pub struct Comparison {
     /// `violation` on a regression, `unknown` if a figure is inconclusive, `vacuous` if too little could be compared, else `pass`.
     pub verdict: Verdict,
@@ -43,7 +42,6 @@ pub struct Comparison {
 /// What counts as a regression. All values are fractions: 0.1 is 10 %.
 #[derive(Debug, Clone, Serialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
-#[non_exhaustive]
 pub struct Options {
     /// The tolerated relative change of a time or a rate.
     pub threshold: f64,

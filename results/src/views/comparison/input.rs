@@ -28,7 +28,6 @@ const INCOMPLETE: [Verdict; 5] =
 
 /// Why two paths cannot be compared.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum InputError {
     /// A file cannot be read.
     #[error(transparent)]
@@ -148,7 +147,7 @@ impl Input {
     }
 
     fn of_suite(directory: &Path, suite: SuiteFile) -> Result<Self, InputError> {
-        let audit = read_json::<Audit>(&directory.join("audit.json"))?.map(|audit| audit.table);
+        let audit = read_json::<Audit>(&directory.join("audit.json"))?;
         let side = Side {
             path: directory.display().to_string(),
             name: audit.as_ref().map_or(suite.name, |audit| audit.target.clone()),
@@ -294,7 +293,7 @@ fn explain(verdict: Verdict, reasons: &[String]) -> String {
     reasons.first().map_or_else(|| verdict.to_string(), |reason| format!("{verdict} ({reason})"))
 }
 
-/// A run's figures: the stored ones or, for an earlier release, those computed from its history. Fails with the reason if they
+/// A run's figures: the stored ones or, if they are absent, those computed from its history. Fails with the reason if they
 /// cannot be compared, as when growler was short of CPU.
 fn figures(folder: &RunFolder, stored: Option<Performance>) -> Result<Performance, String> {
     let figures = match stored {

@@ -13,7 +13,7 @@ use crate::text::visible::without_secrets;
 /// The key under which a run's `versions` identify growler's build.
 const BUILD: &str = "growler-build";
 
-/// The builds of growler on each side, if they differ. `None` if a side recorded none, as earlier releases did not.
+/// The builds of growler on each side, if they differ. `None` if a side recorded none.
 pub(super) fn builds(a: &Input, b: &Input) -> Option<Builds> {
     let [a, b] = [a, b].map(|input| {
         let tests = input.rows.iter().flat_map(|row| &row.runs).filter_map(|run| run.test.as_ref());
@@ -80,7 +80,7 @@ fn settings(input: &Input, row: &Row) -> Option<BTreeMap<String, String>> {
 }
 
 /// Formats a setting's value without secrets. `None` for null, false and an empty list, so that an option that is off equals one
-/// that an earlier release did not have.
+/// that is absent.
 fn text(value: &Value) -> Option<String> {
     match value {
         Value::Null | Value::Bool(false) => None,

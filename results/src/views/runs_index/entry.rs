@@ -24,7 +24,6 @@ use crate::verdict::{Results, Verdict, counts_by_name};
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "lowercase")]
-#[non_exhaustive]
 pub enum Status {
     /// It has a verdict.
     #[default]
@@ -40,7 +39,6 @@ pub enum Status {
 /// A run, a suite, an audit or an application's test. A suite or audit has the totals of its runs.
 #[derive(Debug, Clone, Default, Serialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
-#[non_exhaustive]
 pub struct Entry {
     /// The kind of result.
     pub kind: Kind,
@@ -167,8 +165,8 @@ impl Entry {
             self.seeds.extend(suite.seeds);
         }
         if let Some(audit) = self.file::<Audit>(path, "audit.json") {
-            self.verdict = self.verdict.or(Some(audit.table.verdict));
-            self.start = self.start.or(audit.table.started.parse().ok());
+            self.verdict = self.verdict.or(Some(audit.verdict));
+            self.start = self.start.or(audit.started.parse().ok());
         }
         let runs = path.join("runs");
         if !runs.exists() {

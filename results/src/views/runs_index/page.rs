@@ -26,7 +26,6 @@ const TEXT_CHARS_MAX: usize = 1_000;
 
 /// Why the index page was not written.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum PageError {
     /// The page was skipped, because `index.html` is some other file or the directory is read-only.
     #[error("{} was not written: {reason}", path.display())]

@@ -53,7 +53,7 @@ fn time_to_converge(stats: &Stats<'_>) -> Option<Figure> {
     })
 }
 
-/// The figure of the longest time to converge, from `times`, the percentiles in ms that an earlier release recorded. That
+/// The figure of the longest time to converge, from `times`, the percentiles in ms that the results hold instead. That
 /// release measured each key from its own last write. `None` without `p100`.
 fn time_of_keys(times: &Stats<'_>) -> Option<Figure> {
     let longest = times.number("p100")?;
