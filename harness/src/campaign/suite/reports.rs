@@ -104,7 +104,7 @@ impl Reports {
                 continue;
             }
             if let Some(audit) = &mut self.audit {
-                audit.table.verdict = verdict;
+                audit.verdict = verdict;
                 audit.reasons.push(error.clone());
             }
             self.suite.verdict = Some(verdict);
