@@ -246,7 +246,7 @@ mod tests {
         events.iter_mut().for_each(|event| event.time = 0);
         let (_, found) = judged("register", &json!(4), &events);
         let text = &found[0].explanation;
-        assert!(text.contains("(events 2 to 3)") && text.contains("(initial state)"), "{text}");
+        assert!(text.contains("(events 2 to 3)") && text.contains("The initial state was 4"), "{text}");
     }
 
     #[test]

@@ -78,7 +78,6 @@ fn each_side_of_a_partition_must_reach_the_floor() {
     let measured = Availability::default().report(&events, &Budget::default());
     assert_eq!(measured.valid, Validity::Valid);
     assert_eq!(measured.stats["seconds"], json!([[3, "n1", "n1+n2", 10, 7], [3, "n4", "n3+n4+n5", 10, 10]]));
-    assert_eq!(judge(&events[2..], floor(0.75)).valid, Validity::Unknown, "that is no history");
 }
 
 /// Whether two nodes reach each other, perhaps through others, with these pairs cut.

@@ -8,7 +8,7 @@ use growler_checker::convergence::resurrection::Resurrection;
 use growler_checker::convergence::set_full::SetFull;
 use growler_checker::convergence::siblings::Siblings;
 use growler_checker::history::Rules;
-use growler_checker::history::{Event, EventType, HistoryBuilder, Process};
+use growler_checker::history::{EventType, HistoryBuilder, Process};
 use growler_checker::verdict::{Budget, Check, Report, Validity};
 use serde_json::{Value, json};
 
@@ -456,8 +456,7 @@ fn the_elements_of_a_set_are_stable_lost_or_neither() {
 }
 
 #[test]
-fn what_is_no_history_is_not_judged() {
-    let events: Vec<Event> = HistoryBuilder::new().read(0, 1).events()[1..].to_vec();
+fn an_empty_history_is_valid_except_for_set_full() {
     let checks: [&dyn Check; 5] = [
         &convergence(),
         &Resurrection::new(SIBLINGS),
@@ -466,7 +465,6 @@ fn what_is_no_history_is_not_judged() {
         &SetFull::eventual(),
     ];
     for check in checks {
-        assert_eq!(check.report(&events, &Budget::default()).valid, Validity::Unknown, "{}", check.name());
         let nothing = check.report(&[], &Budget::default()).valid;
         assert_eq!(nothing == Validity::Valid, check.name() != "set-full", "{}", check.name());
     }

@@ -288,7 +288,10 @@ fn a_lost_disk_excuses_only_an_unacknowledged_element_that_it_may_have_held() {
         let events = missed(fault(seen(start()), kind)).events();
         let result = SetFull::eventual().report(&events, &Budget::default());
         assert_eq!(result.valid, Validity::Valid, "{kind}");
-        assert!(json!(result.stats).to_string().contains("gone after a node lost data: 1;"), "{kind}");
+        assert!(
+            result.notes.iter().any(|note| note.text.contains("gone after a node lost data: 1;")),
+            "{kind}"
+        );
         assert_eq!(SetFull::linearizable().report(&events, &Budget::default()).valid, Validity::Invalid);
     }
     let acknowledged = start().invoke(2, "add", 2).ok(2, 2).read(1, json!([1, 2]));

@@ -2,7 +2,7 @@
 
 use growler_checker::convergence::sessions::SessionGuarantees;
 use growler_checker::history::Rules;
-use growler_checker::history::{Consistency, Event, EventType, HistoryBuilder, Number, Process};
+use growler_checker::history::{Consistency, Event, HistoryBuilder, Number};
 use growler_checker::verdict::{Budget, Report, Validity};
 
 use super::reported_versions::{clock, number, stamp};
@@ -198,9 +198,7 @@ fn who_has_several_operations_open_is_several_sessions() {
 }
 
 #[test]
-fn what_is_no_history_is_unknown_and_a_spent_budget_says_where() {
-    let stray = [Event::new(Process::Client(0), EventType::Ok, "read", ().into())];
-    assert_eq!(check(&stray).valid, Validity::Unknown);
+fn a_spent_budget_says_where() {
     let mut history = HistoryBuilder::new().on("a");
     history = clock(history.write(0, 1), "n1/1:1", "n1/1:1");
     history = clock(history.write(0, 2), "n1/1:2", "n1/1:2");

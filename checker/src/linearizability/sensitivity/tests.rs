@@ -427,8 +427,8 @@ fn the_same_history_and_seed_give_the_same_numbers_and_others_do_not() {
 
 #[test]
 fn a_plan_that_costs_too_much_tries_fewer() {
-    let events = random(5, 1_000, true);
-    let plan = SensitivityPlan { operations: 20_000, ..SensitivityPlan::new(1) };
+    let events = random(5, 3_000, true);
+    let plan = SensitivityPlan { operations: 60_000, ..SensitivityPlan::new(1) };
     let kinds =
         Linearizable::cas_register().sensitivity(&History::new(&events).unwrap(), &plan).unwrap().kinds;
     for (kind, tally) in kinds {
