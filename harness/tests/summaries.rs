@@ -125,7 +125,8 @@ fn suite_of(directory: &Path, rows: &[(&str, &str)]) -> (SuiteFile, SuiteRuns) {
     std::fs::create_dir(&runs).unwrap();
     let row = |(name, recorded): &(&str, &str)| {
         unpack_into(&runs, "7994766", "runs", &format!("./{recorded}"));
-        let Results { verdict, reasons, stats, .. } = publish(&runs.join(recorded));
+        let results = publish(&runs.join(recorded));
+        let (verdict, reasons, stats) = (results.verdict, results.reason_texts(), &results.stats);
         let run = json!({"seed": 1, "verdict": verdict, "reasons": reasons, "stats": stats, "run": format!("runs/{recorded}")});
         json!({"name": name, "test": name, "options": {}, "judge": true, "runs": [run]})
     };

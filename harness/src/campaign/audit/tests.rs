@@ -352,6 +352,7 @@ fn by_default_a_guarantee_is_kept_only_if_its_races_occurred() {
     let mut runs = Runs::new().ended("upsert", Pass, &[]);
     let path = runs.directory.path().join("upsert/results.json");
     let mut results: Value = serde_json::from_slice(&std::fs::read(&path).unwrap()).unwrap();
+    results["notes"] = json!(["not tested: races of put against put"]);
     results["typed_notes"] = json!([{"kind": "missing-races", "text": "races of put against put"}]);
     std::fs::write(path, results.to_string()).unwrap();
 
