@@ -9,6 +9,7 @@
 use std::path::Path;
 use std::sync::OnceLock;
 
+use growler_checker::Options;
 use growler_checker::anomaly::Anomaly;
 use growler_checker::finding::Finding;
 use growler_checker::history::{Event, History, Operation, PairError};
@@ -22,7 +23,6 @@ use crate::files::node_log::Logs;
 use crate::files::recording::{Reading, Recording, RecordingError};
 use crate::files::run::{RunError, RunFolder, real};
 use crate::files::stored::recheck::restore_facts;
-use crate::files::stored::test::logs_may_hold_secrets;
 use crate::files::test_file::{Phase, Recovery, TestFile};
 use crate::history::ReadError;
 use crate::history::long::{Excerpt, LongHistory, Operations};
@@ -145,7 +145,11 @@ impl<'h> Contents<'h> {
     pub(crate) fn completed(mut self) -> Self {
         if let Some(results) = &mut self.results {
             let excerpt = self.abridged.map(|(_, excerpt)| excerpt);
-            restore_facts(results, self.events, excerpt, self.test.as_ref());
+            let recorded = |name: &String| Some(name.clone()).filter(|name| !name.is_empty());
+            let mut options = Options::default();
+            options.model = self.test.as_ref().and_then(|test| recorded(&test.model));
+            options.promise = self.test.as_ref().and_then(|test| recorded(&test.promise));
+            restore_facts(results, self.events, excerpt, options);
         }
         self
     }
@@ -280,7 +284,7 @@ pub(crate) fn open_as_stored<T>(
 
     with_shown(&recording, run.path(), results.as_ref(), |history, abridged, notes| {
         let mut contents = Contents { abridged, ..Contents::read(run, history, notes)? };
-        if contents.test.as_ref().is_none_or(logs_may_hold_secrets) {
+        if contents.test.as_ref().is_none_or(TestFile::has_unsafe_logs) {
             contents.logs.nodes.iter_mut().for_each(|log| log.is_withheld = true);
         }
         show(contents)

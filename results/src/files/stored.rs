@@ -8,4 +8,3 @@ mod check;
 pub mod end;
 pub(super) mod recheck;
 mod results;
-pub(super) mod test;

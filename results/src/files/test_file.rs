@@ -4,6 +4,8 @@
 //! option after defaults, which is enough to repeat the test. It must never hold a secret: an endpoint that contains one is
 //! rejected before the run, and [`SystemUnderTest::new`] would remove it.
 
+mod secrets;
+
 use std::collections::BTreeMap;
 
 use growler_checker::collections::collect_tree::CollectTree;

@@ -12,19 +12,19 @@ use growler_checker::finding::facts::isolation::IsolationFacts;
 use growler_checker::finding::{Facts, Finding};
 use growler_checker::history::{Event, History};
 
-use crate::files::test_file::TestFile;
 use crate::history::long::Excerpt;
 use crate::verdict::Results;
 
 /// Gives each entry of `results.findings` that has no facts those of the matching finding in `events`, with its diagnosis and
 /// details. Its name, proof, explanation and position stay as stored, since the run's other files refer to them.
 ///
-/// If `events` are an `excerpt`, only findings whose keys are complete in it get facts. Nothing is checked unless one needs them.
+/// `options` name the run's data model and consistency model. If `events` are an `excerpt`, only findings whose keys are complete
+/// in it get facts. Nothing is checked unless one needs them.
 pub(in crate::files) fn restore_facts(
     results: &mut Results,
     events: &[Event],
     excerpt: Option<&Excerpt>,
-    test: Option<&TestFile>,
+    options: Options,
 ) {
     let needs_facts = |Finding { facts, anomaly, .. }: &Finding| {
         facts.is_unstated()
@@ -35,7 +35,7 @@ pub(in crate::files) fn restore_facts(
         return;
     }
 
-    let found = recheck(events, test, results);
+    let found = recheck(events, options, results);
     for finding in results.findings.iter_mut().filter(|finding| needs_facts(finding)) {
         let Some(again) = matching(&found, finding) else { continue };
         finding.facts = again.facts.clone();
@@ -46,11 +46,7 @@ pub(in crate::files) fn restore_facts(
 
 /// Repeats the checks for which `results` has findings, and returns their findings, which have facts. Stored findings that none
 /// of these matches are diagnosed again and appended. Empty if the events are not a valid history of the run's model.
-fn recheck(events: &[Event], test: Option<&TestFile>, results: &Results) -> Vec<Finding> {
-    let recorded = |name: fn(&TestFile) -> &String| test.map(name).filter(|name| !name.is_empty()).cloned();
-    let mut options = Options::default();
-    options.model = recorded(|test| &test.model);
-    options.promise = recorded(|test| &test.promise);
+fn recheck(events: &[Event], mut options: Options, results: &Results) -> Vec<Finding> {
     // A run that was checked with this option needs it. Other runs only gain a finding that matches no stored one.
     options.strict_indexes = true;
     let Ok(history) = History::new(events) else { return Vec::new() };

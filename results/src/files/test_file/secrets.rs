@@ -1,16 +1,16 @@
 //! Infers what `test.json` may not record about secrets.
 
-use crate::files::test_file::TestFile;
+use super::TestFile;
 use crate::text::secrets::REDACTED;
 
-/// Whether the nodes' logs may contain secrets. If the file does not say, any run with a cluster file counts: its nodes may have
-/// inherited any secret.
-pub(in crate::files) fn logs_may_hold_secrets(test: &TestFile) -> bool {
-    let had_cluster_file = test.options.get("cluster").is_some_and(|file| !file.is_null());
-    test.logs_may_hold_secrets.unwrap_or(had_cluster_file)
-}
-
 impl TestFile {
+    /// Whether the nodes' logs may contain secrets. If the file does not say, any run with a cluster file counts: its nodes may
+    /// have inherited any secret.
+    pub(in crate::files) fn has_unsafe_logs(&self) -> bool {
+        let had_cluster_file = self.options.get("cluster").is_some_and(|file| !file.is_null());
+        self.logs_may_hold_secrets.unwrap_or(had_cluster_file)
+    }
+
     /// The options that held a secret, which was not stored. A `--var` is `var.NAME`.
     #[must_use]
     pub fn redacted_options(&self) -> Vec<String> {
