@@ -11,8 +11,7 @@ const SESSIONS: &str = "strong-session-serializable";
 
 fn check(history: HistoryBuilder, promise: &str) -> Evaluation {
     let events = history.events();
-    let mut options = Options::default();
-    options.promise = Some(promise.to_owned());
+    let options = Options { promise: Some(promise.to_owned()), ..Options::default() };
     let evaluation = evaluate(&History::new(&events).unwrap(), &options).unwrap();
     assert_eq!((evaluation.model.as_str(), evaluation.defects.as_slice()), ("bank", &[][..]));
     evaluation
@@ -174,8 +173,7 @@ fn initial_balances_belong_to_one_bank() {
     let events =
         HistoryBuilder::new().on("b0").read(0, json!({"a": 1})).on("b1").read(0, json!({"b": 2})).events();
     let validity = |initial: Value| {
-        let mut options = Options::default();
-        options.initial = Some(initial);
+        let options = Options { initial: Some(initial), ..Options::default() };
         evaluate(&History::new(&events).unwrap(), &options).ok().map(|evaluation| evaluation.validity())
     };
     assert_eq!(validity(json!({"b0": {"a": 1}, "b1": {"b": 2}})), Some(Validity::Valid));

@@ -245,8 +245,7 @@ fn a_late_read_that_lacks_an_account_is_a_violation_only_if_lag_cannot_explain_i
 
     for promise in ["serializable", "snapshot-isolation", "strong-session-serializable", "conservation"] {
         let outcome = |story: &Story| {
-            let mut options = Options::default();
-            options.promise = Some(promise.to_owned());
+            let options = Options { promise: Some(promise.to_owned()), ..Options::default() };
             let evaluation = evaluate(&History::new(&story.events()).unwrap(), &options).unwrap();
             assert!(evaluation.findings().all(|finding| finding.name() == "nil-balance"), "{evaluation:#?}");
             evaluation.validity()
@@ -340,9 +339,11 @@ fn a_read_that_a_fault_may_have_cut_off_proves_no_loss() {
             }
 
             let events = story.events();
-            let mut options = Options::default();
-            options.model = Some(model.to_owned());
-            options.promise = (model == "set").then(|| "linearizable".to_owned());
+            let options = Options {
+                model: Some(model.to_owned()),
+                promise: (model == "set").then(|| "linearizable".to_owned()),
+                ..Options::default()
+            };
             let evaluation = evaluate(&History::new(&events).unwrap(), &options).unwrap();
 
             let names: Vec<_> = evaluation.findings().map(growler_checker::finding::Finding::name).collect();

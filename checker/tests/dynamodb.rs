@@ -179,8 +179,7 @@ fn an_added_index_is_missing_only_if_the_server_kept_rejecting_it() {
         let mut ops = Vec::from_iter(statuses.split(' ').zip(1..).map(op));
         ops.push(Op { f: "index-read", value: json!([[]]), outcome: EventType::Ok, start: 0, end: 1 });
         let events = events("added", &ops);
-        let mut options = Options::default();
-        options.model = Some("register".to_owned());
+        let options = Options { model: Some("register".to_owned()), ..Options::default() };
         let evaluation = evaluate(&History::new(&events).unwrap(), &options).unwrap();
         let report = &evaluation.reports["indexes"];
 

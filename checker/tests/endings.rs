@@ -69,9 +69,7 @@ fn evaluated(models: &str, steps: &[Step]) -> Evaluation {
     }
 
     let mut names = models.split(' ').map(str::to_owned);
-    let mut options = Options::default();
-    options.model = names.next();
-    options.promise = names.next();
+    let options = Options { model: names.next(), promise: names.next(), ..Options::default() };
     let evaluation = evaluate(&History::new(&events).unwrap(), &options).unwrap();
     assert!(evaluation.defects.is_empty(), "{:?}", evaluation.defects);
     evaluation

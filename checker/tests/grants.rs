@@ -12,8 +12,7 @@ const STALE_TOKEN: &str = "stale-fencing-token";
 const MS: u64 = 1_000_000;
 
 fn evaluated(model: Option<&str>, events: &[Event]) -> Evaluation {
-    let mut options = Options::default();
-    options.model = model.map(str::to_owned);
+    let options = Options { model: model.map(str::to_owned), ..Options::default() };
     let evaluation = evaluate(&History::new(events).unwrap(), &options).unwrap();
     assert_eq!(evaluation.defects, [""; 0]);
     evaluation

@@ -29,8 +29,7 @@ impl Calls for HistoryBuilder {
 }
 
 fn evaluated(events: &[Event]) -> Evaluation {
-    let mut options = Options::default();
-    options.model = Some("log".to_owned());
+    let options = Options { model: Some("log".to_owned()), ..Options::default() };
     let evaluation = evaluate(&History::new(events).unwrap(), &options).unwrap();
     assert!(evaluation.defects.is_empty(), "{:?}", evaluation.defects);
     evaluation

@@ -31,8 +31,7 @@ fn every_fault_is_counted_without_a_pass_for_each() {
             let passes = [20, 200].map(|rounds| {
                 let faulty = |history, nth: u64| round(history, 10 * nth, enqueued, dequeued);
                 let events = (0..rounds).fold(HistoryBuilder::new(), faulty).events();
-                let mut options = Options::default();
-                options.model = Some(model.to_owned());
+                let options = Options { model: Some(model.to_owned()), ..Options::default() };
                 let evaluation = evaluate(&History::new(&events).unwrap(), &options).unwrap();
                 assert_eq!(evaluation.defects, [""; 0]);
                 let result = &evaluation.reports["linearizable"];

@@ -35,8 +35,7 @@ fn run(out: &std::path::Path, element: &str) -> RunFolder {
     });
     let lines: Vec<String> = lines.collect();
     let events: Vec<Event> = lines.iter().map(|line| serde_json::from_str(line).unwrap()).collect();
-    let mut options = Options::default();
-    options.model = Some("api".to_owned());
+    let options = Options { model: Some("api".to_owned()), ..Options::default() };
     let evaluation = evaluate(&History::new(&events).unwrap(), &options).unwrap();
     let mut results = results_of(&checked(evaluation.reports.clone()));
     results.findings = evaluation.findings().cloned().collect();

@@ -67,9 +67,7 @@ pub(crate) fn evaluate_long(recording: &Recording, options: &Options) -> Evaluat
 }
 
 pub(crate) fn against(promise: &str) -> Options {
-    let mut options = Options::default();
-    options.promise = Some(promise.to_owned());
-    options
+    Options { promise: Some(promise.to_owned()), ..Options::default() }
 }
 
 /// Applies an operation to the values that were written, and returns its function, argument and result.
@@ -322,8 +320,7 @@ fn concatenated_logs_that_do_not_fit_raise_no_false_alarm() {
     let edn = operation(0, "read", 1_050)
         + &operation(0, "read", 5_000).repeat(200)
         + &operation(1, "write", 1_000);
-    let mut options = Options::default();
-    options.model = Some("register".to_owned());
+    let options = Options { model: Some("register".to_owned()), ..Options::default() };
     for order in [None, Some(Order::Time)] {
         assert_eq!(
             evaluate_long(&read(edn.as_bytes(), order, 1, 40_000).unwrap(), &options).validity(),

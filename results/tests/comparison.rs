@@ -132,8 +132,7 @@ fn a_doubled_latency_is_caught() {
 fn without_a_floor_the_interval_is_welchs() {
     let runs = |logs: [f64; 3]| logs.map(|log| passed(&[("p50", log.exp() * MS)])).to_vec();
     let (a, b) = (suite(&[("row", runs([0.9, 1.0, 1.1]))]), suite(&[("row", runs([1.4, 1.5, 1.6]))]));
-    let mut options = Options::default();
-    options.noise = 0.0;
+    let mut options = Options { noise: 0.0, ..Options::default() };
     // From a table: the 97.5 % quantile of t with four degrees of freedom is 2.776.
     let margin = 2.776 * (0.02_f64 / 3.0).sqrt();
     let figure = &compared_with(&a, &b, &options)["rows"][0]["figures"][0];
@@ -157,8 +156,7 @@ fn without_a_floor_the_interval_is_welchs() {
 
 #[test]
 fn an_inconclusive_figure_says_whether_more_runs_could_decide_it() {
-    let mut options = Options::default();
-    options.threshold = 0.2;
+    let options = Options { threshold: 0.2, ..Options::default() };
     for (factor, advice, with_more) in
         [(1.5, "runs could decide", "violation"), (1.4, "runs cannot decide", "unknown")]
     {
@@ -174,8 +172,7 @@ fn an_inconclusive_figure_says_whether_more_runs_could_decide_it() {
 
 #[test]
 fn a_steady_worsening_is_never_green_and_unchanged_suites_mostly_are() {
-    let mut options = Options::default();
-    options.threshold = 0.2;
+    let options = Options { threshold: 0.2, ..Options::default() };
     let side = |ms: f64| {
         let names = ["p50", "p90", "p95", "read.p50", "read.p90", "read.p95", "write.p50", "write.p90"];
         suite(
@@ -193,8 +190,7 @@ fn a_steady_worsening_is_never_green_and_unchanged_suites_mostly_are() {
 #[test]
 #[ignore = "long"]
 fn the_size_of_a_suite_hides_no_steady_worsening_and_makes_none_up() {
-    let mut options = Options::default();
-    options.threshold = 0.2;
+    let options = Options { threshold: 0.2, ..Options::default() };
     let names: Vec<String> = (0..20).map(|row| format!("row {row}")).collect();
     let side = |first: [f64; 3]| {
         let figures: Vec<String> = (0..50).map(|nth| format!("op{nth}.p50")).collect();
@@ -237,8 +233,10 @@ fn a_named_figure_must_be_compared_and_a_gap_names_its_cause() {
     let scarce = with(passed(&[("p50", MS), ("p99", MS)]), "performance/figures/p99/samples", json!(5));
     let side = suite(&[("row", vec![scarce; 2])]);
     for (name, why) in [("p99", "too few samples"), ("raed.p50", "not measured")] {
-        let mut options = Options::default();
-        options.figures = ["p50", name].map(|name| name.parse().unwrap()).to_vec();
+        let options = Options {
+            figures: ["p50", name].map(|name| name.parse().unwrap()).to_vec(),
+            ..Options::default()
+        };
         let found = compared_with(&side, &side, &options);
         let reason = format!("--figure {name} could not be compared: {why} in A and B");
         assert_eq!((&found["verdict"], &found["reasons"]), (&json!("vacuous"), &json!([reason])));

@@ -249,8 +249,7 @@ fn the_prefix_of_a_large_group_refutes_only_what_no_later_transaction_explains()
 fn the_keys_of_operations_do_not_separate_the_lists_that_they_share() {
     let history = committed(HistoryBuilder::new().on("a"), 0, json!([["append", 1, 1]]));
     let events = committed(history.on("b"), 0, json!([["r", 1, []]])).events();
-    let mut options = Options::default();
-    options.model = Some("list-append".to_owned());
+    let options = Options { model: Some("list-append".to_owned()), ..Options::default() };
 
     assert_eq!(divided(&events, &options, 1.0).unwrap().validity(), Validity::Invalid);
 }

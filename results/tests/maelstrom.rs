@@ -10,8 +10,7 @@ use growler_results::files::formats::{Format, read_from};
 /// The inferred model, whether the history passes, and its anomalies.
 fn checked(format: Format, text: &str) -> (String, bool, Vec<String>) {
     let mut read = read_from(text.as_bytes(), Path::new("history"), format).unwrap();
-    let mut options = Options::default();
-    options.promise = broadcast_as_set(&mut read).map(str::to_owned);
+    let options = Options { promise: broadcast_as_set(&mut read).map(str::to_owned), ..Options::default() };
     let evaluation = evaluate(&History::new(&read.events).unwrap(), &options).unwrap();
     let names = evaluation.findings().map(|finding| finding.name().to_owned()).collect();
     (evaluation.model.clone(), evaluation.passes(&[]), names)

@@ -333,8 +333,7 @@ fn a_bank_shows_the_transfers_that_could_explain_its_first_wrong_read() {
 #[test]
 fn a_diagram_draws_the_stored_bounds() {
     let events = added([2, 3]).read(1, 8).events();
-    let mut options = Options::default();
-    options.promise = Some("bounded".to_owned());
+    let options = Options { promise: Some("bounded".to_owned()), ..Options::default() };
     let evaluation = evaluate(&History::new(&events).unwrap(), &options).unwrap();
 
     let mut stored = serde_json::to_value(evaluation.findings().next().unwrap()).unwrap();

@@ -35,7 +35,7 @@
 //! ```
 //!
 //! [`node`] runs one node, and [`member`] is the interface of both replication modes. [`bugs`] lists the planted bugs, which are
-//! off by default. [`api`] serves the protocol over any [`api::Backend`].
+//! off by default. [`api`] serves the protocol over any [`api::backend::Backend`].
 //!
 //! The store shares no code with the client that tests it. It takes time, randomness, files and connections only from its
 //! [`world`], so a whole cluster can run in a simulation.

@@ -300,8 +300,7 @@ fn all_checks_give_one_cause_the_same_name() {
 
 #[test]
 fn the_initial_state_is_cited_by_name() {
-    let mut options = Options::default();
-    options.initial = Some(json!(50));
+    let options = Options { initial: Some(json!(50)), ..Options::default() };
     let evaluation = evaluated_with(&options, &written("a3b 47,52 47,53"));
     let sentence = &evaluation.findings().next().unwrap().anomaly.explanation;
     assert!(
@@ -341,9 +340,7 @@ fn a_snapshot_and_a_query_together_show_a_loss() {
 }
 
 fn under(level: &str, events: &[Event]) -> Evaluation {
-    let mut options = Options::default();
-    options.initial = Some(json!(10));
-    options.promise = Some(level.to_owned());
+    let options = Options { initial: Some(json!(10)), promise: Some(level.to_owned()), ..Options::default() };
     evaluated_with(&options, events)
 }
 

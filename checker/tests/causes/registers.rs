@@ -488,8 +488,7 @@ fn many_findings_of_one_name_hide_no_other_on_their_key() {
 
 #[test]
 fn the_initial_state_is_cited_as_such() {
-    let mut options = Options::default();
-    options.initial = Some(json!(0));
+    let options = Options { initial: Some(json!(0)), ..Options::default() };
     let evaluation = evaluated_with(&options, &new().write(0, 1).read(0, 0).events());
     assert_eq!(
         of_linearizable(&evaluation)[0].anomaly.explanation,

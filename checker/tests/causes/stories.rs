@@ -100,10 +100,12 @@ fn tell(story: Story, store: &mut Store, requests: usize) {
 }
 
 fn evaluate(model: &str, promise: &str, store: Store) -> Evaluation {
-    let mut options = Options::default();
-    options.model = Some(model.to_owned());
-    options.promise = Some(promise.to_owned());
-    options.initial = (model == "bank").then(|| json!(INITIAL_BALANCE));
+    let options = Options {
+        model: Some(model.to_owned()),
+        promise: Some(promise.to_owned()),
+        initial: (model == "bank").then(|| json!(INITIAL_BALANCE)),
+        ..Options::default()
+    };
     evaluated_with(&options, &store.events())
 }
 

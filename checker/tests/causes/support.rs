@@ -6,9 +6,8 @@ use growler_checker::{Evaluation, Options, evaluate};
 
 /// Evaluates a history. No proof may be wrong, and every finding must have facts that survive JSON.
 pub(crate) fn evaluated(model: &str, promise: &str, events: &[Event]) -> Evaluation {
-    let mut options = Options::default();
-    options.model = Some(model.to_owned());
-    options.promise = Some(promise.to_owned());
+    let options =
+        Options { model: Some(model.to_owned()), promise: Some(promise.to_owned()), ..Options::default() };
     evaluated_with(&options, events)
 }
 

@@ -114,9 +114,11 @@ fn write_skews(apis: &[Option<&str>]) -> Evaluation {
     for (kind, seen) in [("invoke", Value::Null), ("ok", json!([1]))] {
         add(kind, 0, None, (0..2 * apis.len()).map(|key| json!(["r", key, seen])).collect());
     }
-    let mut options = Options::default();
-    options.model = Some("list-append".to_owned());
-    options.promise = Some("serializable".to_owned());
+    let options = Options {
+        model: Some("list-append".to_owned()),
+        promise: Some("serializable".to_owned()),
+        ..Options::default()
+    };
     let evaluation = evaluate(&History::new(&events).unwrap(), &options).unwrap();
     assert_eq!(evaluation.defects, [""; 0]);
     evaluation
@@ -161,8 +163,7 @@ fn wrong_reads(model: &str, wrong: &Value, apis: [&str; 2]) -> Evaluation {
             events.push(serde_json::from_value(line).unwrap());
         }
     }
-    let mut options = Options::default();
-    options.model = Some(model.to_owned());
+    let options = Options { model: Some(model.to_owned()), ..Options::default() };
     evaluate(&History::new(&events).unwrap(), &options).unwrap()
 }
 

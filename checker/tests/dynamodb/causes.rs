@@ -52,9 +52,7 @@ fn events(ops: &[Value]) -> Vec<Event> {
 
 /// No proof may be wrong, and every finding must have a sentence and facts that survive JSON.
 pub(crate) fn evaluated(model: &str, ops: &[Value], strict: bool) -> Evaluation {
-    let mut options = Options::default();
-    options.model = Some(model.to_owned());
-    options.strict_indexes = strict;
+    let options = Options { model: Some(model.to_owned()), strict_indexes: strict, ..Options::default() };
     let evaluation = evaluate(&History::new(&events(ops)).unwrap(), &options).unwrap();
     assert_eq!(evaluation.defects, [""; 0]);
     for finding in evaluation.findings() {

@@ -67,9 +67,11 @@ fn simulate(seed: u64, lagging: f64, fault: Option<Fault>) -> Vec<Event> {
 }
 
 fn evaluated(seed: u64, lagging: f64, fault: Option<Fault>) -> Evaluation {
-    let mut options = Options::default();
-    options.initial = (seed % 4 < 2).then(|| json!(INITIAL));
-    options.promise = seed.is_multiple_of(3).then(|| "strict-serializable".to_owned());
+    let options = Options {
+        initial: (seed % 4 < 2).then(|| json!(INITIAL)),
+        promise: seed.is_multiple_of(3).then(|| "strict-serializable".to_owned()),
+        ..Options::default()
+    };
     evaluate(&History::new(&simulate(seed, lagging, fault)).unwrap(), &options).unwrap()
 }
 

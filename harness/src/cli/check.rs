@@ -296,10 +296,13 @@ impl CheckCommand {
             );
             return Err(why.context(self.no_history(&model))).usage();
         }
-        let mut options = Options::default();
-        options.model = Some(model.clone());
-        options.promise =
-            Some(if is_untimed { completions::without_real_time(promise) } else { promise }.to_owned());
+        let mut options = Options {
+            model: Some(model.clone()),
+            promise: Some(
+                if is_untimed { completions::without_real_time(promise) } else { promise }.to_owned(),
+            ),
+            ..Options::default()
+        };
         options.initial.clone_from(&self.initial);
         self.bounds.check_route(test).usage()?;
         options.terms = recorded_terms(test, promise, self.promise.is_some(), self.bounds);

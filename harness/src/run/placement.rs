@@ -21,9 +21,11 @@ const POLL_EVERY: Duration = Duration::from_millis(250);
 /// Polls the placement, and returns the first one that passes the check, or else the one at the deadline: the longer of
 /// `recovery` and `SETTLES_WITHIN`. If the cluster reports no placement, returns only its members and zones, at once.
 pub(crate) async fn settled(cluster: &dyn Cluster, roster: &Roster, recovery: Duration) -> FinalPlacement {
-    let mut record = FinalPlacement::default();
-    record.members = roster.with(&[Standing::Joining, Standing::Member, Standing::Leaving]);
-    record.zones = cluster.zones();
+    let mut record = FinalPlacement {
+        members: roster.with(&[Standing::Joining, Standing::Member, Standing::Leaving]),
+        zones: cluster.zones(),
+        ..FinalPlacement::default()
+    };
     let Some(placements) = cluster.placements() else { return record };
     let began = Moment::now();
     loop {

@@ -201,7 +201,7 @@ impl Run {
                 (self.custom, self.spec.external_model) = (Some(custom), Some(model));
             }
             Err(SetUpFailure::Usage(why) | SetUpFailure::Limited(_, why)) => {
-                self.reasons.push(Reason::usage(why))
+                self.reasons.push(Reason::usage(why));
             }
             Err(SetUpFailure::Environment(why)) => self.reasons.push(Reason::environment(why)),
         }

@@ -22,8 +22,8 @@ impl Connector {
     pub(crate) async fn new(access: &Endpoints) -> anyhow::Result<Self> {
         let settings = access.settings()?;
         let credentials = settings.credentials().await?;
-        let mut options = ClientOptions::default();
-        options.credentials = Some(Arc::clone(&credentials));
+        let mut options =
+            ClientOptions { credentials: Some(Arc::clone(&credentials)), ..ClientOptions::default() };
         options.streams_endpoint.clone_from(&access.aws.streams_endpoint);
         options.proxy = access.proxy.clone();
         options.regions.clone_from(&access.regions);

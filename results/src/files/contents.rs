@@ -146,9 +146,11 @@ impl<'h> Contents<'h> {
         if let Some(results) = &mut self.results {
             let excerpt = self.abridged.map(|(_, excerpt)| excerpt);
             let recorded = |name: &String| Some(name.clone()).filter(|name| !name.is_empty());
-            let mut options = Options::default();
-            options.model = self.test.as_ref().and_then(|test| recorded(&test.model));
-            options.promise = self.test.as_ref().and_then(|test| recorded(&test.promise));
+            let options = Options {
+                model: self.test.as_ref().and_then(|test| recorded(&test.model)),
+                promise: self.test.as_ref().and_then(|test| recorded(&test.promise)),
+                ..Options::default()
+            };
             restore_facts(results, self.events, excerpt, options);
         }
         self

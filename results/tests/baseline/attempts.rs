@@ -71,8 +71,7 @@ fn run(attempts: &[&Vec<Step>]) -> Run {
         events.push(names.event(line.to_string().as_bytes()).unwrap());
     }
 
-    let mut options = Options::default();
-    options.model = Some("api".to_owned());
+    let options = Options { model: Some("api".to_owned()), ..Options::default() };
     let history = History::new(&events).unwrap();
     Run { evaluation: evaluate(&history, &options).unwrap(), ..races("") }
 }

@@ -74,8 +74,7 @@ fn a_file_that_cannot_be_read_is_not_overwritten() {
 proptest! {
     #[test]
     fn patterns_name_exactly_their_cases(ids in prop::collection::vec("[ab](/[abc]){0,3}", 0..60)) {
-        let mut stored = Record::default();
-        stored.recorded = BTreeSet::from_iter(ids);
+        let stored = Record { recorded: BTreeSet::from_iter(ids), ..Record::default() };
         prop_assert_eq!(&serde_json::from_value::<Record>(json!(stored)).unwrap(), &stored);
     }
 }

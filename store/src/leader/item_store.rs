@@ -220,7 +220,7 @@ impl LeaderItems {
             Outcome::Page(items, more) => (items, more),
             // A replica that has not heard of the table yet has none of its items either.
             Outcome::NoSuchTable => Default::default(),
-            other => return Err(odd(&other).into()),
+            other => return Err(odd(&other)),
         };
         Ok((Page { items, more, partition: served.partition }, served.range))
     }
@@ -293,7 +293,7 @@ impl LeaderItems {
             };
         match outcome {
             Outcome::Applied(Reply::Written(reply)) => Ok(Written { reply, partition, extension: None }),
-            other => Err(odd(&other).into()),
+            other => Err(odd(&other)),
         }
     }
 
@@ -301,14 +301,14 @@ impl LeaderItems {
         self.reject_strong(transaction.mutations.iter().map(|mutation| mutation.table.as_str()).collect())
             .await?;
         let _ticket = self.capacity.admit_writes(&transaction).await?;
-        Ok(self.coordinator.transact(transaction).await?)
+        self.coordinator.transact(transaction).await
     }
 
     pub(super) async fn get_together(&self, keys: &[(String, PrimaryKey)]) -> Result<Together, BackendError> {
         self.reject_strong(keys.iter().map(|(table, _)| table.as_str()).collect()).await?;
         let ticket = self.capacity.admit_reads(keys).await?;
         let reader = Reader { router: &self.router, tables: &self.tables };
-        Ok(reader.read(keys).await.inspect(|read| ticket.settle_reads(read))?)
+        reader.read(keys).await.inspect(|read| ticket.settle_reads(read))
     }
 
     pub(super) async fn get(
@@ -329,7 +329,7 @@ impl LeaderItems {
             Outcome::Item(item) => Ok(Got { item, partition, extension: None }),
             // A replica that has not heard of the table yet.
             Outcome::NoSuchTable => Ok(Got { item: None, partition, extension: None }),
-            other => Err(odd(&other).into()),
+            other => Err(odd(&other)),
         }
     }
 

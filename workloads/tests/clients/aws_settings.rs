@@ -34,10 +34,12 @@ async fn connect(
     let endpoints = vec![endpoint];
     let settings = Settings::resolve(&get, &endpoints, profile, None, None).unwrap();
     let cache = settings.credentials().await.unwrap();
-    let mut options = ClientOptions::default();
-    options.credentials = Some(Arc::clone(&cache));
-    options.proxy = HttpsProxy::resolve(&get);
-    options.streams_endpoint = get("--streams-endpoint");
+    let options = ClientOptions {
+        credentials: Some(Arc::clone(&cache)),
+        proxy: HttpsProxy::resolve(&get),
+        streams_endpoint: get("--streams-endpoint"),
+        ..ClientOptions::default()
+    };
     let (identity, cacert) = (cache.identity().clone(), settings.cacert);
     let config = ClientConfig { endpoints, identity, timeout: DEADLINE, cacert, caps: Arc::default() };
     (ClientFactory::with_options(config, options).unwrap(), cache)

@@ -119,8 +119,8 @@ async fn bench(workload: &str, quirk: Quirk) -> Bench {
     let credentials = Credentials::from_keys("AKIDEXAMPLE", "secret", None);
     let identity = Identity { credentials, region: "local".into(), source: "test".into() };
     let caps = Arc::new(Caps::new(None, Some(1000), None));
-    let mut client_options = ClientOptions::default();
-    client_options.regions = REGIONS.map(str::to_owned).into();
+    let client_options =
+        ClientOptions { regions: REGIONS.map(str::to_owned).into(), ..ClientOptions::default() };
     let shape = Shape { regions: client_options.regions.clone(), ..shape(Mode::Strong, 4) };
     let config = ClientConfig { endpoints, identity, timeout: DEADLINE, cacert: None, caps };
     let clients = ClientFactory::with_options(config, client_options).unwrap();

@@ -79,10 +79,12 @@ impl Story {
     }
 
     pub(super) fn evaluate(self, promise: &str) -> Evaluation {
-        let mut options = Options::default();
-        options.model = Some(self.model.to_owned());
-        options.promise = Some(promise.to_owned());
-        options.initial = (self.model == "bank").then(|| json!(INITIAL_BALANCE));
+        let options = Options {
+            model: Some(self.model.to_owned()),
+            promise: Some(promise.to_owned()),
+            initial: (self.model == "bank").then(|| json!(INITIAL_BALANCE)),
+            ..Options::default()
+        };
         evaluated_with(&options, &self.history.events())
     }
 }

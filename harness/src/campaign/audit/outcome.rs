@@ -159,7 +159,7 @@ fn limitation(results: &Results) -> Option<Limitation> {
 pub(super) fn label(results: &Results) -> Option<&'static str> {
     limitation(results).map(|limitation| match limitation {
         Limitation::NotOffered => Answer::NotOffered.words(),
-        _ => Answer::NotShown.words(),
+        Limitation::Untestable => Answer::NotShown.words(),
     })
 }
 

@@ -106,10 +106,12 @@ pub(super) fn causes(findings: &[Finding<'_>], rows: &[Asked]) -> Vec<CauseGroup
 }
 
 fn group(cause: Cause, findings: &[&Finding<'_>], rows: &[Asked]) -> CauseGroup {
-    let mut group = CauseGroup::default();
-    group.cause = cause.name().to_owned();
-    group.summary = cause.summary().to_owned();
-    group.known = findings.iter().all(|finding| finding.is_known());
+    let mut group = CauseGroup {
+        cause: cause.name().to_owned(),
+        summary: cause.summary().to_owned(),
+        known: findings.iter().all(|finding| finding.is_known()),
+        ..CauseGroup::default()
+    };
     for Asked { workload, answer, .. } in rows {
         if findings.iter().any(|finding| finding.attribution.breaks.contains(&workload.as_str())) {
             group.breaks.push(workload.clone());

@@ -82,8 +82,7 @@ impl Runs {
 
     /// A run that was compared with a baseline, which has `recorded` its workload or not.
     fn gated(self, workload: &str, recorded: bool) -> Self {
-        let mut changes = Changes::default();
-        changes.recorded = recorded;
+        let changes = Changes { recorded, ..Changes::default() };
         self.with_results(workload, json!({"baseline": changes}))
     }
 

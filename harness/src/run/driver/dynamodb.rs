@@ -181,7 +181,7 @@ fn direct_clients(system: &System, connector: &Connector, timeout: Duration) -> 
 }
 
 /// Classifies an error of the set-up, which decides the run's exit code.
-fn failure(error: SetUpError) -> SetUpFailure {
+fn failure(error: &SetUpError) -> SetUpFailure {
     let failure: fn(String) -> SetUpFailure = match error {
         SetUpError::Unsupported { limitation: Some(set_up::error::Limitation::NotOffered), .. } => {
             |why| SetUpFailure::Limited(Limitation::NotOffered, why)
@@ -229,7 +229,7 @@ impl Driver for DynamoDb {
             exchanges.record_set_up(exchange::take());
             Ok(prepared(workload, journal, keys, notes))
         });
-        tracker.track(set_up).await.map_err(failure)
+        tracker.track(set_up).await.map_err(|error| failure(&error))
     }
 
     fn executor(&self, node: usize) -> anyhow::Result<Box<dyn Executor>> {

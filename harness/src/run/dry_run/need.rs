@@ -180,7 +180,7 @@ pub(crate) fn sampled_share(spec: &TestSpec, objective: &Objective) -> Option<f6
     let in_scope = match figure.scope {
         Scope::Faults => faulty,
         Scope::Healthy => measured.saturating_sub(faulty),
-        _ => measured,
+        Scope::Overall => measured,
     };
     let of_function = match figure.operation {
         Some(_) => drawn_share(spec, figure, objective.samples_needed()).unwrap_or(SHARE_ASSUMED),

@@ -39,10 +39,12 @@ impl FaultRecord<'_> {
     /// Counts the run's failovers, full restarts, scenarios, crash points and successful maintenance commands. `None` if no fault
     /// took a node out, and the run has no maintenance commands and requires neither failovers nor a crash point.
     pub(crate) fn disruptions(&self) -> Option<Disruptions> {
-        let mut disruptions = Disruptions::default();
-        disruptions.failovers = self.failovers();
-        disruptions.min_failovers = self.spec.options.min_failovers.unwrap_or(0);
-        disruptions.full_restarts = self.full_restarts().len() as u64;
+        let mut disruptions = Disruptions {
+            failovers: self.failovers(),
+            min_failovers: self.spec.options.min_failovers.unwrap_or(0),
+            full_restarts: self.full_restarts().len() as u64,
+            ..Disruptions::default()
+        };
         let scenarios = self.scenarios.scenarios.iter();
         disruptions.scenarios =
             scenarios.filter(|scenario| has_taken_effect(scenario, self.plan)).count() as u64;

@@ -49,13 +49,15 @@ impl ExchangeRecorder {
     }
 
     fn raw(&self, exchange: Exchange) -> RawExchange {
-        let mut raw = RawExchange::default();
-        raw.api = exchange.api.into();
-        raw.node = exchange.node;
-        raw.sent_ns = self.clock.at_ns(exchange.sent);
-        raw.received_ns = self.clock.at_ns(exchange.received);
-        raw.request = exchange.request;
-        raw.error = exchange.error;
+        let mut raw = RawExchange {
+            api: exchange.api.into(),
+            node: exchange.node,
+            sent_ns: self.clock.at_ns(exchange.sent),
+            received_ns: self.clock.at_ns(exchange.received),
+            request: exchange.request,
+            error: exchange.error,
+            ..RawExchange::default()
+        };
         if let Some(response) = exchange.response {
             raw.status = Some(response.status);
             raw.request_id = response.request_id;

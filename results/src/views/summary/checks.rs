@@ -94,7 +94,7 @@ fn objective(results: &Results, evaluation: &Evaluation) -> Fact {
         Status::Met => format!("met: {}", evaluation.explanation),
         Status::Missed if is_allowed => format!("MISSED, as allowed: {}", evaluation.explanation),
         Status::Missed => format!("MISSED: {}", evaluation.explanation),
-        other => other.name().to_owned(),
+        other @ Status::Undecided => other.name().to_owned(),
     };
     Fact::new(format!("objective {}", evaluation.objective), text)
 }

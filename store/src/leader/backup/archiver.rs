@@ -110,7 +110,7 @@ impl Archiver {
             is_final: false,
         };
         if self.archive.commit(manifest, None).await?.is_none() {
-            return Err(unavailable("the archive has this series already").into());
+            return Err(unavailable("the archive has this series already"));
         }
         match self.change(entry, |archiving| add(archiving, series.clone())).await {
             Ok(entry) => Ok((entry, series)),
@@ -320,7 +320,7 @@ impl Archiver {
                 *known = series;
                 Ok(())
             }
-            _ => Err(unavailable("the setting has changed").into()),
+            _ => Err(unavailable("the setting has changed")),
         };
         let begun = self.begin(entry, (Kind::Continuous { days }, beginning_of(lost)), swap).await;
         begun.map_err(|error| unavailable(&error.to_string()))?;

@@ -84,7 +84,7 @@ impl Archiver {
         let _lock = self.archive.lock_restores(&selection.series).await?;
         let manifest = self.reread(source, &selection.series).await?;
         if !manifest.snapshots.contains(&selection.snapshot) {
-            return Err(unavailable("the snapshot to restore has just expired").into());
+            return Err(unavailable("the snapshot to restore has just expired"));
         }
 
         let pin = Pin { series: selection.series.clone(), created_ns: self.router.clock.wall() };
@@ -123,7 +123,7 @@ impl Archiver {
             }
             first => first,
         };
-        first.map_err(|error| BackendError::Unknown(format!("the backup begins later: {error}")).into())
+        first.map_err(|error| BackendError::Unknown(format!("the backup begins later: {error}")))
     }
 }
 
@@ -133,13 +133,13 @@ impl Backups for Archiver {
         let add = |archiving: &mut Archiving, series| {
             if archiving.backups.len() >= MAX_PENDING {
                 let why = format!("{MAX_PENDING} backups of this table are being created");
-                return Err(BackendError::LimitExceeded(why).into());
+                return Err(BackendError::LimitExceeded(why));
             }
             archiving.backups.insert(series);
             Ok(())
         };
         let manifest = self.start(&self.source(table).await?, Kind::Backup { name }, add).await?;
-        backup_of(&manifest).ok_or_else(|| unavailable("the series is no backup").into())
+        backup_of(&manifest).ok_or_else(|| unavailable("the series is no backup"))
     }
 
     async fn describe(&self, id: &str) -> Result<Backup, BackendError> {
@@ -200,7 +200,6 @@ impl Backups for Archiver {
                 };
                 stored.map_err(|error| {
                     BackendError::Unknown(format!("the setting has changed, the archive not yet: {error}"))
-                        .into()
                 })
             }
         }

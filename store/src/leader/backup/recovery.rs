@@ -62,7 +62,7 @@ impl Archiver {
             (Some(entry), Some((series, _))) => match self.manifest(entry, &series).await {
                 Ok(own) if at_ms.is_some_and(|at_ms| at_ms < own.earliest_ms(self.router.wall_ms())) => None,
                 Ok(own) => return self.own_series_at(entry, own, at_ms).await,
-                Err(error) => Some(interrupted(&error).into()),
+                Err(error) => Some(interrupted(&error)),
             },
             (Some(_), None) => Some(not_enabled(table)),
             (None, _) => None,
@@ -86,7 +86,7 @@ impl Archiver {
         match at_ms {
             Some(at_ms) if at_ms > own.latest_ms => Err(self.outside(at_ms, &[own])),
             _ if own.lacks_snapshot() && at_ms.is_none_or(|at_ms| at_ms >= own.gap.1) => {
-                Err(unavailable("the table's snapshot is not complete yet").into())
+                Err(unavailable("the table's snapshot is not complete yet"))
             }
             _ => Ok(own),
         }

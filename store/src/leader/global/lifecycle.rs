@@ -380,7 +380,7 @@ impl features::GlobalTables for GlobalTables {
             {
                 return Err(not_active(table));
             }
-            Ok(change.apply(definition, &self.regions.own, id).map_err(BackendError::Validation)?)
+            change.apply(definition, &self.regions.own, id).map_err(BackendError::Validation)
         };
         changed(&mut entry.definition())?;
         self.check(&entry, change).await?;

@@ -58,11 +58,11 @@ pub(crate) struct Progress {
 impl Progress {
     pub(crate) fn error(&self) -> BackendError {
         if self.proposed.is_some() {
-            BackendError::Unknown(String::from("two regions did not confirm the write in time")).into()
+            BackendError::Unknown(String::from("two regions did not confirm the write in time"))
         } else if self.was_preempted {
             Exception::ReplicatedWriteConflict.error("The item is being modified by another request")
         } else {
-            unavailable("no other region responds").into()
+            unavailable("no other region responds")
         }
     }
 }
