@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::{env, fs, io};
 
-const CRATES: [&str; 6] = ["checker", "clock", "workloads", "nemesis", "results", "store"];
+const CRATES: [&str; 7] = ["checker", "clock", "plan", "workloads", "nemesis", "results", "store"];
 
 /// One folds identical functions, and needs LLD. The other packs relocations, and needs a recent C library.
 const SIZE_OPTIONS: [&str; 2] = ["-Wl,--icf=all", "-Wl,-z,pack-relative-relocs"];
