@@ -71,7 +71,7 @@ async fn recorded(server: SocketAddr, operations: u64) -> Duration {
         tables: growler_workloads::tables::Tables::own("growler-bench-"),
         mode: Reads::Strong,
         terms: growler_checker::promise::Terms::default(),
-        convergence: Duration::ZERO,
+        convergence: Deadline::bound(Duration::ZERO),
         distrusts_images: false,
         clocks_jump: false,
         catch_up: Deadline::bound(Duration::ZERO),

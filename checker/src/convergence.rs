@@ -55,7 +55,7 @@ pub mod set_full;
 pub mod siblings;
 pub mod staleness;
 mod stats;
-mod write_order;
+pub mod write_order;
 
 use crate::history::Outcome;
 use crate::history::version_index::{Action, Entry, Moment, OpId, VersionIndex};

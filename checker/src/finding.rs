@@ -85,6 +85,10 @@ pub struct Finding {
     /// and cause are merged.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cause: Option<Op>,
+    /// How long the test waited for the replicas before its final reads, since the last write or heal. Absent unless the proof
+    /// has reads that are marked as final.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub waited_ns: Option<u64>,
     /// The API calls that the operations of the proof made. Absent if they are unknown, or if the diagnosis already names them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub api_calls: Vec<String>,
@@ -164,6 +168,7 @@ impl Finding {
             general_names: Vec::new(),
             undiagnosed: false,
             cause: None,
+            waited_ns: None,
             api_calls: Vec::new(),
             verification: Verification::NotRun,
             baseline: None,

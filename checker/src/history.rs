@@ -37,7 +37,8 @@ pub use fields::version::Version;
 pub use memory_limit::{Full, Room};
 pub use moment::Moment;
 pub use operation::{
-    CONDITION_FAILED, FINAL, INDEX_READ, INDEX_STATUS, Operation, Outcome, POLL, REPLICA_READ, by_key,
+    CHECKPOINT, CONDITION_FAILED, FINAL, INDEX_READ, INDEX_STATUS, Operation, Outcome, POLL, REPLICA_READ,
+    by_key,
 };
 pub(crate) use operation::{INITIAL_NODE, KeyId, OPEN_ACCOUNT, Objects, OpId};
 pub use overlaps::Overlaps;

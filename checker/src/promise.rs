@@ -17,6 +17,7 @@ use crate::convergence::sessions::SessionGuarantees;
 use crate::convergence::set_full::SetFull;
 use crate::convergence::siblings::Siblings;
 use crate::convergence::staleness::Staleness;
+use crate::convergence::write_order::settled::Deployment;
 use crate::dynamodb::indexes::WithIndexEntries;
 use crate::history::{History, Rules};
 use crate::linearizability::HistoryError;
@@ -240,6 +241,8 @@ pub struct Terms {
     pub max_staleness: Option<Duration>,
     /// The fraction of requests that each side of a partition must serve (`--min-availability`). 0 only measures it.
     pub floor: Option<Floor>,
+    /// Where its nodes run, and how clients reach them.
+    pub deployment: Deployment,
 }
 
 /// The promises under which reads may be stale, so that their staleness is measured.
@@ -316,8 +319,18 @@ fn weak_checks(model: &Descriptor, promise: &str, terms: &Terms) -> Vec<Box<dyn 
     let is_set = model.replicated == Some(Replicated::Set);
     let has_sessions = promise != "eventual";
     let mut checks: Vec<Box<dyn Check>> = vec![
-        Box::new(Convergence::new(rules).with_peers(is_set).with_sessions(has_sessions)),
-        Box::new(Resurrection::new(rules).of_sets(is_set).with_sessions(has_sessions)),
+        Box::new(
+            Convergence::new(rules)
+                .with_peers(is_set)
+                .with_sessions(has_sessions)
+                .with_deployment(terms.deployment),
+        ),
+        Box::new(
+            Resurrection::new(rules)
+                .of_sets(is_set)
+                .with_sessions(has_sessions)
+                .with_deployment(terms.deployment),
+        ),
     ];
     checks.extend(provenance(model));
     if is_set {

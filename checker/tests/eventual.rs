@@ -12,6 +12,7 @@ mod rules;
 mod rules_of_siblings;
 mod sentences;
 mod set_full;
+mod settled;
 mod simulated;
 mod state;
 mod undressed;

@@ -16,7 +16,7 @@ use crate::oracle::{history, profiles, random};
 use crate::oracle_scale::{required, sample};
 
 fn subject<'a>(model: &'a str, promise: &'a str, allow: &'a [String]) -> Subject<'a> {
-    Subject { model, promise, allow, moves_clocks: false }
+    Subject { model, promise, allow, moves_clocks: false, has_checkpoints: false }
 }
 
 fn growing(subject: Subject<'_>, bytes_max: u64) -> Growing {

@@ -36,6 +36,7 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use growler_checker::convergence::write_order::settled::Deployment;
 use growler_nemesis::fault::properties::Property;
 use growler_nemesis::planner::PlanRequest;
 use growler_nemesis::planner::recipes::Recipe;
@@ -45,6 +46,7 @@ use growler_plan::{FaultFacts, Plan};
 use growler_results::baseline::Gate;
 use growler_workloads::case_plan::{CasePlan, Extent};
 use growler_workloads::descriptor::Descriptor;
+use growler_workloads::workload::Deadline;
 
 use crate::clock::nanoseconds;
 use crate::linked::Linked;
@@ -103,6 +105,10 @@ pub(crate) struct TestSpec {
     pub(crate) load: Load,
     /// How long the system may take to serve again after a heal.
     pub(crate) recovery: Duration,
+    /// Where the nodes run, and how the clients reach them.
+    pub(crate) deployment: Deployment,
+    /// Whether checkpoints follow the scenarios.
+    pub(crate) has_checkpoints: bool,
     /// How long tables, streams and indexes are waited for.
     pub(crate) deadlines: Deadlines,
     /// The guarantees that a restored table is checked against.
@@ -247,6 +253,15 @@ impl TestSpec {
             is_external: !self.target.is_ours(),
             start_deadline: file.map_or(self.recovery, |file| file.deadline),
             recovery: self.recovery,
+        }
+    }
+
+    /// How long the replicas may take to converge. Unless the user or the bundled store sets that bound, replicas that are still
+    /// coming closer then are not accused.
+    pub(crate) fn convergence(&self) -> Deadline {
+        Deadline {
+            wait: self.recovery,
+            is_bound: self.options.recovery.is_some() || self.target.store().is_some(),
         }
     }
 

@@ -13,7 +13,7 @@ use growler_workloads::descriptor::Descriptor;
 use growler_workloads::dynamodb::Client;
 use growler_workloads::set_up::error::SetUpError;
 use growler_workloads::tables::{TABLE_WAIT, Tables, Tracker};
-use growler_workloads::workload::{Mode, Shape, Unrecorded, Workload};
+use growler_workloads::workload::{Deadline, Mode, Shape, Unrecorded, Workload};
 use tokio::time::timeout;
 
 use crate::clean::{self, table_prefix};
@@ -133,7 +133,7 @@ fn shape(workload: &Descriptor, tables: &Tables, is_remote: bool) -> Shape {
         concurrency: 1,
         tables: tables.clone(),
         mode: workload.promises.first().map_or(Mode::Strong, |promise| Mode::of(promise)),
-        convergence: Duration::ZERO,
+        convergence: Deadline::bound(Duration::ZERO),
         ttl_wait: TTL_WAIT,
         is_remote,
         ..Shape::default()

@@ -78,7 +78,7 @@ impl Simulation {
             tables: Tables::own("run-"),
             mode: Mode::of(promise),
             terms: Terms::default(),
-            convergence: Duration::from_secs(3),
+            convergence: Deadline::bound(Duration::from_secs(3)),
             distrusts_images: true,
             clocks_jump: false,
             catch_up: Deadline::bound(Duration::from_secs(3)),

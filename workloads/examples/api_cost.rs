@@ -96,7 +96,7 @@ async fn main() -> Result<(), Box<dyn Error>> {
         tables: Tables::own(format!("growler-{}-", std::process::id())),
         mode: Mode::Strong,
         terms: Default::default(),
-        convergence: timeout,
+        convergence: Deadline::bound(timeout),
         distrusts_images: false,
         clocks_jump: false,
         catch_up: Deadline::bound(timeout),

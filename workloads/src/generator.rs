@@ -4,6 +4,7 @@
 //! threads, and a seed repeats a run.
 
 mod catch_up;
+mod checkpoints;
 mod elements;
 mod epochs;
 mod final_phase;
@@ -15,17 +16,18 @@ mod node_choice;
 mod popularity;
 mod recent;
 mod regions;
-mod replica_reads;
+mod settled_keys;
 pub mod stale_finals;
 mod sweeps;
 mod transactions;
 pub mod written_once;
 
 pub(crate) use catch_up::{CatchUp, PAUSE, Turn};
+pub(crate) use checkpoints::{Checkpoints, SETTLES_WITHIN, Through, UNDER_LOAD};
 pub(crate) use elements::{ElementsGenerator, Share};
 pub(crate) use epochs::{Epochs, KeyLog, Life};
 pub use final_phase::final_reads;
-pub(crate) use final_phase::{Ending, FinalPhase, OpenWrites};
+pub(crate) use final_phase::{FinalPhase, OpenWrites};
 pub use final_reads::FinalReads;
 pub(crate) use final_reads::{GIVE_UP_AFTER, refused_by_cap};
 pub use keys::{KeyPool, KeyState};
@@ -34,7 +36,8 @@ pub(crate) use node_choice::Hops;
 pub(crate) use popularity::Sampler;
 pub(crate) use recent::Recent;
 pub(crate) use regions::Regions;
-pub(crate) use replica_reads::{ReplicaReads, SETTLES_WITHIN, Through};
+pub use settled_keys::SETTLED_KEYS;
+pub(crate) use settled_keys::SettledKeys;
 pub(crate) use sweeps::{FinalSweeps, Progress, Sweep};
 pub(crate) use transactions::TransactionGenerator;
 

@@ -331,6 +331,29 @@ pub struct Witness {
     pub read: Invocation,
 }
 
+/// What the active faults do, as far as a generator adapts to it. Nodes are given by their indexes.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Disturbance {
+    /// The nodes that are down, paused or cut off.
+    pub away: Vec<usize>,
+    /// Those of them that are only cut off from their peers, and still get requests.
+    pub isolated: Vec<usize>,
+    /// Whether a clock is wrong.
+    pub is_skewed: bool,
+}
+
+/// A checkpoint that is under way: it reads keys that nobody writes any more, until their replicas agree.
+pub trait Checkpoint {
+    /// The next read for this worker. `Done` ends the checkpoint.
+    fn read(&mut self, context: &Context) -> Next;
+
+    /// Whether the load must pause, so that the replicas can catch up.
+    fn pauses_load(&self) -> bool;
+
+    /// Ends it without a conclusion, because a fault has begun. The next checkpoint takes its keys.
+    fn abandon(&mut self);
+}
+
 /// A pure, seeded source of operations.
 pub trait Generator: Send {
     /// The next operation for this worker.
@@ -352,6 +375,18 @@ pub trait Generator: Send {
 
     /// A fault has taken nodes out. When they return, they may still have the values that the generator knows now.
     fn outage_begins(&mut self) {}
+
+    /// The active faults have changed.
+    fn follow(&mut self, _disturbance: &Disturbance) {}
+
+    /// Retires the keys in use and begins a checkpoint, if the workload has replicas that may lag. No fault is active. Not called
+    /// after [`Generator::finish`].
+    fn begin_checkpoint(&mut self) {}
+
+    /// The checkpoint that is under way, if any. None after [`Generator::finish`].
+    fn checkpoint(&mut self) -> Option<&mut dyn Checkpoint> {
+        None
+    }
 
     /// An operation for a node that is returning from an outage: a read or conditional write of a recently written key, chosen by
     /// `seed`. None if there is no such key, or the workload has no bursts. Not called after [`Generator::finish`].

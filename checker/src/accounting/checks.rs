@@ -48,6 +48,8 @@ pub(crate) enum OnPrefix {
     /// As `BeforeFinalReads`, and only if no fault moves a clock, since such a fault is recorded only after its
     /// injection.
     WithSteadyClocks,
+    /// On the keys whose final reads a checkpoint has made.
+    AtCheckpoint,
     /// Never: the check needs the end of the history.
     Unsound,
 }
@@ -113,6 +115,8 @@ const ORDINARY: Descriptor = Descriptor {
 
 const PER_KEY: Descriptor = Descriptor { is_per_key: |_, _| true, ..ORDINARY };
 
+const OF_FINAL_STATE: Descriptor = Descriptor { on_prefix: OnPrefix::AtCheckpoint, ..PER_KEY };
+
 static CHECKS: &[Descriptor] = &[
     Descriptor {
         name: "api",
@@ -145,7 +149,7 @@ static CHECKS: &[Descriptor] = &[
         name: "convergence",
         why_unchecked: summary::no_writes,
         blind_spots: summary::unseen_state,
-        ..PER_KEY
+        ..OF_FINAL_STATE
     },
     Descriptor {
         name: "crashes",
@@ -202,7 +206,7 @@ static CHECKS: &[Descriptor] = &[
         ..PER_KEY
     },
     Descriptor { name: "log", role: roles::log, on_prefix: OnPrefix::BeforeFinalReads, ..PER_KEY },
-    Descriptor { name: "lww", why_unchecked: summary::no_timestamps, ..PER_KEY },
+    Descriptor { name: "lww", why_unchecked: summary::no_timestamps, ..OF_FINAL_STATE },
     Descriptor {
         name: "objectives",
         source: RuleSource::Requirement(
@@ -267,7 +271,7 @@ static CHECKS: &[Descriptor] = &[
         on_prefix: OnPrefix::Sound,
         ..PER_KEY
     },
-    Descriptor { name: "resurrection", why_unchecked: summary::no_deletes, ..PER_KEY },
+    Descriptor { name: "resurrection", why_unchecked: summary::no_deletes, ..OF_FINAL_STATE },
     Descriptor { name: "sequential", role: roles::strong, on_prefix: OnPrefix::WithLaterWrites, ..ORDINARY },
     Descriptor {
         name: "sessions",
@@ -279,9 +283,9 @@ static CHECKS: &[Descriptor] = &[
         name: "set-full",
         role: roles::with_failed_writes,
         blind_spots: summary::removed_elements,
-        ..PER_KEY
+        ..OF_FINAL_STATE
     },
-    Descriptor { name: "siblings", why_unchecked: summary::no_vectors, ..PER_KEY },
+    Descriptor { name: "siblings", why_unchecked: summary::no_vectors, ..OF_FINAL_STATE },
     Descriptor {
         name: "staleness",
         source: RuleSource::Requirement(

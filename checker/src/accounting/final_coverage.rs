@@ -282,14 +282,15 @@ impl<'f> RunCoverage<'f> {
         Self { state, from_ns, has_reads: false, objects: FxHashMap::default() }
     }
 
-    /// Records which objects these operations write, and the outcomes of their reads that began at or after `from_ns`.
+    /// Records which objects these operations write, and the outcomes of their reads that are marked as final, or began at or after
+    /// `from_ns`.
     pub fn add(&mut self, operations: &[Operation<'_>]) {
         for operation in operations {
             each_access(self.state, operation, |(key, part), is_write| {
                 let object = self.objects.entry((key.cloned(), part)).or_default();
                 self.has_reads |= !is_write;
                 object.is_written |= is_write && needs_final_read(operation);
-                if is_write || operation.start_ns() < self.from_ns {
+                if is_write || (operation.start_ns() < self.from_ns && !operation.is_marked_final()) {
                     return;
                 }
                 if matches!(self.state, FinalState::Sweep { .. }) {
@@ -390,6 +391,7 @@ fn is_final(state: FinalState<'_>, read: &Operation<'_>, quiet: &QuietPeriods<'_
     // An ordinary poll or dequeue is not meant to reach the end, however late it is.
     !matches!(state, FinalState::Sweep { .. })
         && !read.is_replica_read()
+        && !read.is_provisional()
         && quiet.is_settled(read, load_end_ns)
         && quiet.fault_during(read).is_none()
 }

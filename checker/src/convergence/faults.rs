@@ -86,7 +86,26 @@ impl<'h> Fault<'h> {
                 .is_some_and(|targets| !targets.is_empty() && targets.iter().all(|target| target != node))
     }
 
-    pub(crate) fn moves_clocks(&self) -> bool {
+    /// Whether the fault may restart or replace a node, which may then have lost its state or reset a logical clock. True for
+    /// every kind that is not known to leave processes and their data alone.
+    pub(crate) fn may_reset_nodes(&self) -> bool {
+        let only_hits_links = matches!(
+            Name::of(self.kind),
+            Name::Start("partition" | "packet") | Name::Other("partition" | "delay")
+        );
+        !only_hits_links && !matches!(Name::of(self.kind), Name::Pause(_) | Name::Skew)
+    }
+
+    /// The nodes that a kill or a power loss lists. `None` for any other fault, which may reach more nodes than it lists.
+    pub(crate) fn crashed_nodes(&self) -> Option<BTreeSet<&'h str>> {
+        let is_crash = matches!(Name::of(self.kind), Name::Kill(_) | Name::Other("power-loss"));
+        let targets = named_nodes(self.value.get("targets")?);
+        (is_crash && !targets.is_empty()).then_some(targets)
+    }
+
+    /// Whether the fault sets clocks, or makes them drift.
+    #[must_use]
+    pub fn moves_clocks(&self) -> bool {
         self.effects.moves_clocks
     }
 

@@ -7,6 +7,9 @@
 //! Without marks, they are the reads that began at least [`SETTLE`] after the write and the last heal. If the last
 //! round has neither, the last round with marks is used, and shows the state up to then.
 //!
+//! A *provisional* read (`"via": "checkpoint"`) says that the test was still waiting for the replicas. Neither it nor any earlier
+//! read is settled, and in its round only marked reads are.
+//!
 //! The final reads are the last settled ones of each [`Reader`]. If they disagree, the replicas have diverged, and a write
 //! that all of them lack is lost. They prove neither if one began during a fault.
 //!
@@ -41,6 +44,8 @@ pub(crate) enum Timing {
     Settled,
     /// After the last write, but too soon.
     Early,
+    /// While the test was still waiting for the replicas.
+    Provisional,
     /// While the fault that began at the event with this index was active.
     DuringFault(u64),
 }
@@ -100,6 +105,15 @@ impl<'h> QuietPeriods<'h> {
         mut reads: Vec<&'o Operation<'e>>,
         writes: &[&'o Operation<'e>],
     ) -> FinalReads<'o, 'e> {
+        if let Some(last) = reads.iter().rposition(|read| read.is_provisional()) {
+            let is_last_round = writes.iter().all(|write| write.call < reads[last].call);
+            if is_last_round && !reads[last..].iter().any(|read| read.is_marked_final()) {
+                reads.retain(|read| read.is_provisional());
+                return FinalReads { reads: last_of_each_reader(reads), timing: Timing::Provisional };
+            }
+            reads.drain(..=last);
+        }
+
         let settled = self.settled_reads(&reads, writes);
         if settled.is_empty() {
             let written = writes.iter().map(|write| write.ret.unwrap_or(write.call)).max();
@@ -178,6 +192,26 @@ impl<'h> QuietPeriods<'h> {
             since_write_ns: read.start_ns().saturating_sub(written_ns),
             quiet_ns,
         }
+    }
+
+    /// All faults of the history, in the order in which they began.
+    pub(super) fn faults(&self) -> &[Fault<'h>] {
+        &self.faults
+    }
+
+    /// Whether `read` is provisional, and belongs to an earlier checkpoint than `last`. If it is its node's last read, the node has
+    /// left since.
+    pub(super) fn is_of_earlier_checkpoint(&self, read: &Operation<'_>, last: &Operation<'_>) -> bool {
+        let next = self.faults.partition_point(|fault| fault.begun < read.call);
+        read.is_provisional() && self.faults.get(next).is_some_and(|fault| fault.begun < last.call)
+    }
+
+    /// Whether a fault that moves clocks may have been in effect at some time from `from_ns` until `to_ns`.
+    pub(super) fn may_be_skewed(&self, from_ns: u64, to_ns: u64) -> bool {
+        self.faults.iter().filter(|fault| fault.moves_clocks()).any(|fault| {
+            self.events[fault.begun].time.saturating_sub(fault.lead_ns) <= to_ns
+                && fault.healed.is_none_or(|healed| self.events[healed].time >= from_ns)
+        })
     }
 
     /// Whether `write` and `read` went through one node, which no fault between them hit.

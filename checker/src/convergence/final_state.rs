@@ -7,6 +7,7 @@
 //! The checks of eventual consistency share these modules. The *final* responses of a key are its last reads, after writes
 //! have stopped and faults are healed.
 
+pub(crate) mod apart;
 pub(crate) mod contents;
 pub(crate) mod missed_write;
 pub(crate) mod replaced;

@@ -58,7 +58,12 @@ pub(super) fn not_in_final_reads(index: &VersionIndex<'_>, end: &End, add: &Oper
     let facts =
         EventualFacts::ElementNotInFinalReads { element, add: add.into(), read: read.into(), final_reads };
     let finding = Finding::new(LOST_ELEMENT, add.key(), vec![add.index, read.index], facts);
-    finding.with_context(end.indexes(index)).caused_by(add.index)
+    at_end(index, end, finding).caused_by(add.index)
+}
+
+/// Adds to a finding the final reads `end`, which prove it, and how long the test waited for them.
+pub(super) fn at_end(index: &VersionIndex<'_>, end: &End, finding: Finding) -> Finding {
+    Finding { waited_ns: end.waited_ns(index), ..finding }.with_context(end.indexes(index))
 }
 
 /// The anomaly name for a read of a value that cannot have been written, as in the provenance check. `write` is the value's

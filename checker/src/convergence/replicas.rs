@@ -24,7 +24,7 @@
 //!   be settled too.
 //!
 //! Any other difference is *undecided*, and the result is unknown. It is also unknown if a replica was not read, a fault
-//! was active, or no key has a final read.
+//! was active, a key has only provisional reads, or no key has a final read.
 //!
 //! **`lost-write`**: a write acknowledged before the final reads is in none of them, although nothing can have replaced it.
 //!
@@ -38,7 +38,7 @@
 //! - Without versions, under [`Rules::ordered_writes`]: it began after the writes of all final values had completed. For an
 //!   absent item these are all deletes, and for a value that only failed writes wrote, all of those. A value without a
 //!   writer counts from when it was first observed. Under other rules such a write is only counted (`write_order`), unless
-//!   the session guarantees put it after those writes.
+//!   the session guarantees put it after those writes, or the final value [had to give way](super::write_order::settled).
 //!
 //! Example: a:1 and b:1 are acknowledged, each written with an empty context. If n1 finally holds a:1 and n2 holds b:1,
 //! they have diverged. If both hold only a:1, then b:1 is lost, unless last-writer-wins discarded it.
@@ -56,16 +56,18 @@ use rustc_hash::FxHashSet;
 use serde_json::Value;
 
 pub use super::final_reads::SETTLE;
+use super::final_state::apart::are_nodes_apart;
 use super::final_state::contents::{Agreement, Contents, Store, agreement, removed};
 use super::final_state::missed_write::missed_write;
 use super::final_state::replaced;
 use super::final_state::responses::{End, Ending, QuietPeriods, Source};
 use super::final_state::survivors::Survivors;
 use super::final_state::times::Times;
-use super::proof::{final_reads, finding, op, state};
+use super::proof::{at_end, final_reads, finding, op, state};
 use super::sensitivity::{FaultKind, Scope, measure};
 use super::session_view::observed_writes::ObservedWrites;
 use super::write_order::chains::SessionOrder;
+use super::write_order::settled::{Deployment, Superseded, superseded};
 use super::write_order::{is_unordered, is_written_once, report_unproved};
 use crate::anomaly::{DIVERGED, LOST_AGAINST_LWW, LOST_ELEMENT, LOST_WRITE, SIBLING_LOST};
 use crate::finding::facts::eventual::{EventualFacts, SetState};
@@ -81,6 +83,9 @@ use crate::verdict::{Budget, Check, Report};
 /// The most missing elements that a finding lists for each response. All are counted.
 const LISTED: usize = 8;
 
+const UNFORMED: &str =
+    "no node ever returned what was written through another: the cluster may not have formed";
+
 /// The check that all replicas finally agree and hold every acknowledged write. Its name in verdicts is `convergence`.
 #[derive(Debug, Clone, Copy)]
 pub struct Convergence {
@@ -88,6 +93,7 @@ pub struct Convergence {
     settle: Duration,
     peers: Peers,
     has_sessions: bool,
+    deployment: Deployment,
 }
 
 /// The checks that run beside this one and find some of the same losses. A loss has the same name in all of them.
@@ -104,7 +110,13 @@ impl Convergence {
     /// Creates the check. `rules` says whether the store uses last-writer-wins, and whether real time orders an item's writes.
     #[must_use]
     pub fn new(rules: Rules) -> Self {
-        Self { rules, settle: SETTLE, peers: Peers::None, has_sessions: false }
+        Self {
+            rules,
+            settle: SETTLE,
+            peers: Peers::None,
+            has_sessions: false,
+            deployment: Deployment::default(),
+        }
     }
 
     /// Declares that the other checks of eventual consistency run too, so that this one names losses as they do. With `is_set`,
@@ -116,6 +128,11 @@ impl Convergence {
     /// Sets whether the store provides the session guarantees. If so, the check uses them to order writes that have no versions.
     pub(crate) fn with_sessions(self, has_sessions: bool) -> Self {
         Self { has_sessions, ..self }
+    }
+
+    /// Sets how the nodes are deployed, which decides whether and how soon a settled value must give way.
+    pub(crate) fn with_deployment(self, deployment: Deployment) -> Self {
+        Self { deployment, ..self }
     }
 
     /// Sets how long after a key's last write, and after the last fault was healed, an unmarked read counts as final. The default
@@ -141,6 +158,7 @@ impl Check for Convergence {
             order: order.as_ref(),
             rules: self.rules,
             peers: self.peers,
+            deployment: self.deployment,
             findings: Findings::new(),
             times: Times::default(),
             counts: Counts::default(),
@@ -170,6 +188,7 @@ struct Counts {
     judged: u64,
     by_replicas: u64,
     unread: u64,
+    provisional: u64,
     undecided: u64,
     unversioned: u64,
     lost: u64,
@@ -185,6 +204,7 @@ struct Audit<'b, 'h> {
     order: Option<&'b SessionOrder<'b, 'h>>,
     rules: Rules,
     peers: Peers,
+    deployment: Deployment,
     findings: Findings,
     times: Times,
     counts: Counts,
@@ -200,6 +220,10 @@ impl Audit<'_, '_> {
                 self.counts.unread += 1;
                 return;
             }
+            Ending::Provisional => {
+                self.counts.provisional += 1;
+                return;
+            }
             Ending::Uncovered(op_id) => {
                 let node = self.index.operation(op_id).node().unwrap_or("a replica");
                 *self.counts.uncovered.entry(node.to_owned()).or_insert(0) += 1;
@@ -213,7 +237,10 @@ impl Audit<'_, '_> {
         };
         self.counts.judged += 1;
         self.counts.by_replicas += u64::from(end.source == Source::Replicas);
-        let lost = self.lost_writes(key_ops, &end);
+        let is_unordered = is_unordered(self.index, self.rules, end.last());
+        let settled =
+            is_unordered.then(|| superseded(self.index, key_ops, &end, quiet, self.deployment)).flatten();
+        let lost = self.lost_writes(key_ops, &end, settled);
         self.counts.unversioned += u64::from(lost.is_none());
         let store = Store { lww: self.rules.lww, is_set: self.peers == Peers::Sets };
         match agreement(self.index, key_ops, &end, quiet, store) {
@@ -221,7 +248,7 @@ impl Audit<'_, '_> {
             Agreement::Differ(one, other) => self.diverged(key_ops, &end, one, other),
             Agreement::Undecided => self.counts.undecided += 1,
         }
-        self.report_losses(key_ops, &end, lost.unwrap_or_default());
+        self.report_losses(key_ops, &end, lost.unwrap_or_default(), settled);
     }
 
     fn diverged(&mut self, key_ops: &[OpId], end: &End, one: OpId, other: OpId) {
@@ -241,9 +268,8 @@ impl Audit<'_, '_> {
                 EventualFacts::Diverged { first: first.read, second: second.read, missed, final_reads }
             };
             let finding = finding(index, DIVERGED, &[one, other], facts);
-            let context =
-                end.indexes(index).into_iter().chain(write.map(|write| index.operation(write).index));
-            finding.with_context(context).caused_by(index.operation(end.last()).index)
+            let context = write.map(|write| index.operation(write).index);
+            at_end(index, end, finding).with_context(context).caused_by(index.operation(end.last()).index)
         });
     }
 
@@ -256,8 +282,9 @@ impl Audit<'_, '_> {
     }
 
     /// The acknowledged writes of a key that are provably lost. Losses that only real time suggests are counted as unproved
-    /// instead. `None` if the responses carry too little information to decide.
-    fn lost_writes(&mut self, key_ops: &[OpId], end: &End) -> Option<Vec<OpId>> {
+    /// instead. `None` if the responses carry too little information to decide. `settled` is set if the final value had to give
+    /// way.
+    fn lost_writes(&mut self, key_ops: &[OpId], end: &End, settled: Option<Superseded>) -> Option<Vec<OpId>> {
         let remains = Survivors::new(self.index, key_ops, end, self.rules.lww)?;
         let lost: Vec<OpId> =
             self.acknowledged(key_ops, end).filter(|&op_id| remains.lack(self.index, op_id)).collect();
@@ -266,16 +293,19 @@ impl Audit<'_, '_> {
         }
 
         // Only real time suggests these losses. One is proved if the session guarantees order the write after the
-        // writes that all final reads show.
+        // writes that all final reads show, or if it had to supersede them.
         let follows_survivors = |&write: &OpId| {
-            self.order.is_some_and(|order| end.answers.iter().all(|&read| order.supersedes(write, read)))
+            settled.is_some_and(|settled| settled.by == write)
+                || self
+                    .order
+                    .is_some_and(|order| end.answers.iter().all(|&read| order.supersedes(write, read)))
         };
         let (proved, unproved): (Vec<OpId>, Vec<OpId>) = lost.into_iter().partition(follows_survivors);
         self.counts.unproved += unproved.len() as u64;
         (!proved.is_empty() || is_written_once(self.index, key_ops)).then_some(proved)
     }
 
-    fn report_losses(&mut self, key_ops: &[OpId], end: &End, lost: Vec<OpId>) {
+    fn report_losses(&mut self, key_ops: &[OpId], end: &End, lost: Vec<OpId>, settled: Option<Superseded>) {
         if lost.is_empty() {
             return;
         }
@@ -284,7 +314,8 @@ impl Audit<'_, '_> {
         let accounted: FxHashSet<&Value> = held.chain(removed(index, key_ops)).collect();
         for write in lost {
             let operation = index.operation(write);
-            self.lost(end, write, operation.f() == "add" && !accounted.contains(operation.argument()));
+            let is_element = operation.f() == "add" && !accounted.contains(operation.argument());
+            self.lost(key_ops, end, write, is_element, settled.filter(|settled| settled.by == write));
         }
     }
 
@@ -317,9 +348,19 @@ impl Audit<'_, '_> {
     }
 
     /// Reports a lost write. `is_element` is true if it added an element that no final read has and nobody removed.
-    fn lost(&mut self, end: &End, write: OpId, is_element: bool) {
+    /// `settled` is set if it had to supersede the final value.
+    fn lost(
+        &mut self,
+        key_ops: &[OpId],
+        end: &End,
+        write: OpId,
+        is_element: bool,
+        settled: Option<Superseded>,
+    ) {
         let (index, name) = (self.index, self.name_of_loss(end, write, is_element));
-        let predecessor = self.predecessor(end);
+        let predecessor = settled.map(|settled| settled.write).or_else(|| self.predecessor(end));
+        let further = settled.map(|settled| settled.further_writes(index, key_ops)).unwrap_or_default();
+        let settled = settled.map(|settled| settled.settled);
         self.counts.lost += 1;
         self.findings.add_with(name, || {
             let (read, final_reads) = (end.last(), final_reads(index, end));
@@ -329,12 +370,19 @@ impl Audit<'_, '_> {
             } else {
                 let observed = state(index, read);
                 let predecessor = predecessor.map(|predecessor| op(index, predecessor));
-                EventualFacts::LostWrite { write: state(index, write), observed, predecessor, final_reads }
+                let settled = settled.map(|read| op(index, read));
+                EventualFacts::LostWrite {
+                    write: state(index, write),
+                    observed,
+                    predecessor,
+                    settled,
+                    final_reads,
+                }
             };
-            let proof: Vec<OpId> = predecessor.into_iter().chain([write, read]).collect();
+            let proof: Vec<OpId> = predecessor.into_iter().chain(settled).chain([write, read]).collect();
             let mut finding = finding(index, LOST_WRITE, &proof, facts);
             finding.specialise(name);
-            finding.with_context(end.indexes(index)).caused_by(index.operation(write).index)
+            at_end(index, end, finding).with_context(further).caused_by(index.operation(write).index)
         });
     }
 
@@ -347,6 +395,16 @@ impl Audit<'_, '_> {
         for (fault, &keys) in &counts.unhealed {
             let before = format!("the fault at event {fault} was still active during the final reads of ");
             self.findings.undecided_for(Counted::new(&before, keys, " keys"));
+        }
+        if counts.provisional > 0 {
+            let after = ["key", "keys"].map(|keys| format!(
+                " {keys}, because the run ended first, or because the replicas were still coming closer at the \
+                 default deadline; set --recovery to the longest repair that you accept"));
+            let before = "the checkpoints reached no final reads of ".to_owned();
+            self.findings.undecided_for(Counted { before, count: counts.provisional, after });
+        }
+        if self.findings.has(DIVERGED) && are_nodes_apart(self.index) {
+            self.findings.warning(UNFORMED.to_owned());
         }
         if counts.undecided > 0 {
             let after = ["key", "keys"].map(|keys| format!(

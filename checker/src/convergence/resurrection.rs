@@ -14,7 +14,7 @@
 //! 3. Without dots: every final response shows a value that at most one write can have written, and an acknowledged delete
 //!    replaced it. The delete returned it (`observed`), or the write completed before the delete was invoked. In addition,
 //!    the delete must rank above it: by its timestamp under last-writer-wins, by its version number, by the session
-//!    guarantees, or because the value is the initial one.
+//!    guarantees, because the value is the initial one, or because it [had settled](super::write_order::settled).
 //!    Under [`Rules::ordered_writes`] real time suffices. Under other rules such a value is only counted,
 //!    because a delete can see a value and still lose to it. A value with no writer, or only failed ones, counts as written
 //!    when it was first observed.
@@ -50,6 +50,7 @@ use super::replicas::SETTLE;
 use super::sensitivity::{FaultKind, Scope, measure};
 use super::session_view::observed_writes::ObservedWrites;
 use super::write_order::chains::SessionOrder;
+use super::write_order::settled::{Deployment, Superseded, deletes_settled_value, superseded};
 use super::write_order::{is_unordered, report_unproved};
 use crate::anomaly;
 use crate::collections::counter_search;
@@ -70,13 +71,14 @@ pub struct Resurrection {
     settle: std::time::Duration,
     is_set: bool,
     has_sessions: bool,
+    deployment: Deployment,
 }
 
 impl Resurrection {
     /// Creates the check. `rules` says whether the store uses last-writer-wins, and whether real time orders an item's writes.
     #[must_use]
     pub fn new(rules: Rules) -> Self {
-        Self { rules, settle: SETTLE, is_set: false, has_sessions: false }
+        Self { rules, settle: SETTLE, is_set: false, has_sessions: false, deployment: Deployment::default() }
     }
 
     /// Sets whether the objects are sets. If so, the check also looks for removed elements that have reappeared.
@@ -87,6 +89,11 @@ impl Resurrection {
     /// Sets whether the store provides the session guarantees. If so, the check uses them to order writes that have no versions.
     pub(crate) fn with_sessions(self, has_sessions: bool) -> Self {
         Self { has_sessions, ..self }
+    }
+
+    /// Sets how the nodes are deployed, which decides whether and how soon a settled value must give way.
+    pub(crate) fn with_deployment(self, deployment: Deployment) -> Self {
+        Self { deployment, ..self }
     }
 
     /// Sets how long after a key's last write, and after the last fault was healed, an unmarked read counts as final. The default
@@ -118,7 +125,7 @@ impl Check for Resurrection {
         let is_skewed = faults(history.events()).iter().any(Fault::moves_clocks);
         let mut sets = Sets::new(index, order.as_ref(), self.rules, is_skewed);
         for key_ops in replaced::by_key(index).iter() {
-            audit.count_ordered_keys(key_ops);
+            audit.count_ordered_keys(key_ops, &quiet, self.deployment);
             if self.is_set
                 && key_ops.iter().any(|&op_id| index.operation(op_id).f() == "remove")
                 && let Some(end) = quiet.ending(index, key_ops).seen()
@@ -135,7 +142,13 @@ impl Check for Resurrection {
             audit.by_clocks(key_ops, &deletes, &mut back);
             audit.tell_apart(key_ops, &deletes);
             if let Some(end) = &end {
-                audit.in_the_end(key_ops, &deletes, end, &mut back);
+                let is_unordered = is_unordered(index, self.rules, end.last());
+                let settled =
+                    is_unordered.then(|| superseded(index, key_ops, end, &quiet, self.deployment)).flatten();
+                match settled.filter(|settled| audit.is_delete(settled.by)) {
+                    Some(settled) => audit.settled_value_is_back(settled, key_ops, end),
+                    None => audit.in_the_end(key_ops, &deletes, end, &mut back),
+                }
             }
             for (back, count) in back.into_proofs() {
                 audit.version_is_back(back, count, &deletes, end.as_ref());
@@ -195,13 +208,16 @@ impl Audit<'_, '_> {
         entry.act == Action::Delete && entry.is_ok()
     }
 
-    fn count_ordered_keys(&mut self, key_ops: &[OpId]) {
+    fn count_ordered_keys(&mut self, key_ops: &[OpId], quiet: &QuietPeriods<'_>, deployment: Deployment) {
         let index = self.index;
         let takes_away = |&op_id: &OpId| self.is_delete(op_id) || index.operation(op_id).f() == "remove";
-        let is_ordered = self.order.is_some()
-            || !is_unordered(index, self.rules, key_ops[0])
-            || index.is_initial(key_ops[0]);
-        self.counts.keys_ordered += u64::from(is_ordered && key_ops.iter().any(takes_away));
+        let is_ordered = || {
+            self.order.is_some()
+                || !is_unordered(index, self.rules, key_ops[0])
+                || index.is_initial(key_ops[0])
+                || deletes_settled_value(index, key_ops, quiet, deployment)
+        };
+        self.counts.keys_ordered += u64::from(key_ops.iter().any(takes_away) && is_ordered());
     }
 
     /// Whether this version in the response is known to be a value rather than a tombstone.
@@ -267,14 +283,21 @@ impl Audit<'_, '_> {
             must_be_known && replaced::replaced(index, delete, back.version)
         };
         if let Some(&delete) = deletes.iter().find(did_it) {
-            let finding = self.finding(index.writer(back.version), delete, back.read, back.basis, end);
+            let finding = self.finding(index.writer(back.version), None, delete, back.read, back.basis, end);
             self.findings.add(Finding { count, ..finding });
         }
+    }
+
+    fn settled_value_is_back(&mut self, proof: Superseded, key_ops: &[OpId], end: &End) {
+        let Superseded { write, settled, by } = proof;
+        let finding = self.finding(Some(write), Some(settled), by, end.last(), Basis::FinalReads, Some(end));
+        self.findings.add(finding.with_context(proof.further_writes(self.index, key_ops)));
     }
 
     fn finding(
         &self,
         write: Option<OpId>,
+        settled: Option<OpId>,
         delete: OpId,
         read: OpId,
         basis: Basis,
@@ -283,13 +306,15 @@ impl Audit<'_, '_> {
         let index = self.index;
         let facts = EventualFacts::Resurrected {
             write: write.map(|write| op(index, write)),
+            settled: settled.map(|read| op(index, read)),
             delete: op(index, delete),
             observed: state(index, read),
             basis,
             final_reads: end.map_or_else(Vec::new, |end| final_reads(index, end)),
         };
-        let proof: Vec<OpId> = write.into_iter().chain([delete, read]).collect();
-        finding(index, anomaly::RESURRECTED, &proof, facts)
+        let proof: Vec<OpId> = write.into_iter().chain(settled).chain([delete, read]).collect();
+        let waited_ns = end.filter(|_| basis == Basis::FinalReads).and_then(|end| end.waited_ns(index));
+        Finding { waited_ns, ..finding(index, anomaly::RESURRECTED, &proof, facts) }
     }
 
     /// Applies rule 2: adds to `back`, unless already there, each version that all final responses `end` show although one of
@@ -367,7 +392,7 @@ impl Audit<'_, '_> {
         let in_real_time = deletes.iter().copied().find(is_above_in_real_time);
         match in_real_time.filter(|_| self.rules.ordered_writes).or(by_version) {
             Some(delete) => {
-                self.findings.add(self.finding(writer, delete, answer, Basis::FinalReads, Some(end)));
+                self.findings.add(self.finding(writer, None, delete, answer, Basis::FinalReads, Some(end)));
             }
             None => self.unproved += u64::from(in_real_time.is_some()),
         }

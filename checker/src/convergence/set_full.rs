@@ -88,12 +88,12 @@ impl Check for SetFull {
         let quiet = QuietPeriods::new(history.events(), SETTLE);
         let mut missing = Vec::new();
         for (key, operations) in &objects {
-            let mut object = Object::new(*key, operations, &mut audit.findings);
+            let mut object = Object::new(*key, operations, &quiet, &mut audit.findings);
             if object.replicas && quiet.outdates_replica_reads(operations.iter()) {
                 object.replicas = false;
                 object.held.clear();
             }
-            if !self.linearizable && !object.replicas {
+            if !self.linearizable {
                 object.find_final_reads(&quiet, operations);
             }
             audit.reads(&mut object);
@@ -175,6 +175,8 @@ struct Object<'h> {
     replicas: bool,
     /// The clients' settled final reads, if replica reads do not decide.
     final_reads: Vec<ReadId>,
+    /// Whether the test stopped waiting for the replicas without taking any read as final.
+    is_provisional: bool,
     /// If the clients' final reads are not settled, the elements in the last read of any named node.
     unsettled: FxHashSet<&'h Value>,
     /// Elements that were read although they cannot have been added, and elements that appeared twice in one read.
@@ -183,7 +185,12 @@ struct Object<'h> {
 }
 
 impl<'h> Object<'h> {
-    fn new(key: Option<&'h Key>, operations: &'h [Operation<'h>], findings: &mut Findings) -> Self {
+    fn new(
+        key: Option<&'h Key>,
+        operations: &'h [Operation<'h>],
+        quiet: &QuietPeriods<'_>,
+        findings: &mut Findings,
+    ) -> Self {
         let mut object = Self { key, ..Self::default() };
         let mut replicas: FxHashMap<&'h str, &'h Operation<'h>> = HashMap::default();
         let mut ids: FxHashMap<ValueKey<'h>, ElementId> = HashMap::default();
@@ -211,6 +218,9 @@ impl<'h> Object<'h> {
                 }
                 _ => {}
             }
+        }
+        if let Some(latest) = operations.iter().rfind(|operation| operation.is_replica_read()) {
+            replicas.retain(|_, read| !quiet.is_of_earlier_checkpoint(read, latest));
         }
         object.replicas = !replicas.is_empty();
         let lists = replicas.into_values().filter_map(|replica| replica.completion?.value.as_array());
@@ -290,6 +300,11 @@ impl<'h> Object<'h> {
 
     fn find_final_reads(&mut self, quiet: &QuietPeriods<'_>, operations: &[Operation<'h>]) {
         let last = quiet.final_reads(operations);
+        self.is_provisional = last.timing == Timing::Provisional;
+        if self.replicas {
+            return;
+        }
+
         let is_final =
             |read: &Read<'_>| last.reads.binary_search_by_key(&read.operation.call, |last| last.call).is_ok();
         if last.timing == Timing::Settled {
@@ -397,6 +412,7 @@ impl<'h> Object<'h> {
         }
 
         let why = match quiet.known_fault_during(read) {
+            _ if self.is_provisional => "the test was still waiting for the replicas".to_owned(),
             Some(fault) => format!("the fault at event {fault} was still active"),
             None if self.unsettled.contains(element.value) => {
                 "another node has it, and they had not settled".to_owned()

@@ -1,20 +1,22 @@
 //! What can be proved of the order of writes whose responses carry no versions.
 //!
-//! The [`VersionIndex`] orders such writes by real time. No weak consistency model promises that order: a store may prefer
+//! The `VersionIndex` orders such writes by real time. No weak consistency model promises that order: a store may prefer
 //! an earlier write because of a fast wall clock, a high Lamport clock or a tie between version vectors. So unless
 //! [`Rules::ordered_writes`] is set, real time only suggests a violation, and one of these facts must confirm it:
 //!
 //! - The initial state is older than every write. That is a stated initial value, or the absence of an item that nobody
 //!   has deleted.
-//! - Under the session guarantees, a write follows whatever its client wrote or read before ([`chains`]).
+//! - Under the session guarantees, a write follows whatever its client wrote or read before (`chains`).
+//! - A value that every node has returned gives way to later writes ([`settled`]).
 //!
 //! No single order of all writes is assumed. A store with version vectors may show A, then the concurrent B, and A again once
 //! a third write has replaced B.
 //!
-//! What stays unconfirmed is counted ([`report_unproved`]). It prevents a pass only if the history has no key that
-//! [would prove a loss](would_prove_loss), because the store could then drop every later write unnoticed.
+//! What stays unconfirmed is counted (`report_unproved`). It prevents a pass only if the history has no key that
+//! would prove a loss, because the store could then drop every later write unnoticed.
 
 pub(super) mod chains;
+pub mod settled;
 
 use serde_json::Value;
 

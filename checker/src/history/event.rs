@@ -22,6 +22,8 @@
 //! - `at-once`, `again`, `later`: when a transaction was resent with its token.
 //! - `used-token`: a transaction with another one's token.
 //! - `lasting`, `expires-soon`, `renewed`: a `ttl` write with no, a near or an extended expiry.
+//! - `checkpoint`: a read that waits for the replicas to converge. Neither it nor an earlier read of its key is final.
+//! - `final`: a read that must show the final state of its key.
 //!
 //! Each fault has two nemesis events, such as `partition` and `heal-partition`, `kill` and `start`, `pause` and `resume`,
 //! or `clock` and `reset-clock`. They carry `detail`, `targets` and the plan index `fault`. The first follows the

@@ -48,6 +48,9 @@ pub const REPLICA_READ: &str = "replica-read";
 /// The `via` of a read that the test marked as final.
 pub const FINAL: &str = "final";
 
+/// The `via` of a read by which the test waits for replicas to converge. It is never a final read.
+pub const CHECKPOINT: &str = "checkpoint";
+
 /// The function that creates an account of a bank, with its first balance.
 pub(crate) const OPEN_ACCOUNT: &str = "open";
 
@@ -226,14 +229,21 @@ impl<'h> Operation<'h> {
     /// How it was sent, such as `query` or `gsi`: the `via` of the completion, else of the invocation. Never `final`.
     #[must_use]
     pub fn via(&self) -> Option<&'h str> {
-        // `final` is a marker, not an access path.
-        let via = |event: &'h Event| event.via.as_deref().filter(|&via| via != FINAL);
+        // `final` and `checkpoint` are markers, not access paths.
+        let via = |event: &'h Event| event.via.as_deref().filter(|&via| via != FINAL && via != CHECKPOINT);
         self.completion.and_then(via).or(via(self.invocation))
     }
 
     /// Whether the test marked it as a final read, on either of its events.
-    pub(crate) fn is_marked_final(&self) -> bool {
+    #[must_use]
+    pub fn is_marked_final(&self) -> bool {
         self.completion.into_iter().chain([self.invocation]).any(|event| event.via.as_deref() == Some(FINAL))
+    }
+
+    /// Whether the test was still waiting for the replicas when it sent this read.
+    #[must_use]
+    pub fn is_provisional(&self) -> bool {
+        self.invocation.via.as_deref() == Some(CHECKPOINT)
     }
 
     /// Whether this read only states a bank's initial balances, and so is not a response from the system.

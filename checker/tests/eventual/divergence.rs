@@ -107,7 +107,7 @@ fn a_divergence_names_the_write_that_a_replica_missed() {
     for (model, history, results, missed) in [
         ("register", written(), [json!(1), json!(3)], 2),
         ("register", written(), [json!(2), Value::Null], 1),
-        ("register", written().write(0, ()).write(0, ()), [Value::Null, json!(3)], 3),
+        ("register", written().write(0, ()).write(0, ()), [Value::Null, json!(3)], 4),
         ("set", added(), [json!([1]), json!([1, 2, 3])], 1),
         ("set", acknowledged(added(), "remove", 1), [json!([1, 2, 3]), json!([2, 3])], 3),
     ] {

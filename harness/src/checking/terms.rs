@@ -20,7 +20,7 @@ const RECOVERY: &str = "recovery";
 /// The terms of a run.
 pub(crate) fn terms(spec: &TestSpec) -> Terms {
     let bounds = Bounds { ordered_writes: spec.has_ordered_writes(), ..spec.options.bounds };
-    terms_of(&spec.target, &spec.promise, bounds)
+    Terms { deployment: spec.deployment, ..terms_of(&spec.target, &spec.promise, bounds) }
 }
 
 fn terms_of(target: &Target, promise: &str, bounds: Bounds) -> Terms {
@@ -31,7 +31,7 @@ fn terms_of(target: &Target, promise: &str, bounds: Bounds) -> Terms {
     let limits = target.limits();
     let share = bounds.min_availability.unwrap_or_default();
     let floor = Floor { share, after: limits.detection, nodes: limits.writable, writes_only: true };
-    Terms { rules, max_staleness: bounds.max_staleness, floor: Some(floor) }
+    Terms { rules, max_staleness: bounds.max_staleness, floor: Some(floor), ..Terms::default() }
 }
 
 /// The terms for checking a recorded history against the consistency model `promise`. `is_named` means that the command line
@@ -45,7 +45,10 @@ pub(crate) fn recorded_terms(
     if let Some(test) = test {
         let mut bounds = bounds.or_recorded(test);
         bounds.ordered_writes |= !is_named && write_order::was_assumed(test);
-        return terms_of(&Target::recorded(test), promise, bounds);
+        return Terms {
+            deployment: test.deployment.unwrap_or_default(),
+            ..terms_of(&Target::recorded(test), promise, bounds)
+        };
     }
 
     // The cluster's quorum size is unknown, so `--min-availability` applies to every side of a partition, even a single node.

@@ -23,6 +23,7 @@ use growler_checker::evaluation::batches::growing::{Growing, Subject};
 use growler_checker::history::{Event, Key};
 use growler_checker::verdict::{Check, Report, Validity};
 use growler_nemesis::fault::properties::Property;
+use growler_workloads::workload::Mode;
 use parking_lot::Mutex;
 use tokio::sync::{oneshot, watch};
 
@@ -63,7 +64,7 @@ impl Watching {
 
     /// Checks the incoming events until a violation is certain, and returns its alarm. `None` if the events end, or the monitor
     /// is stopped, before that.
-    fn alarm(self, events: &Receiver<Event>, shared: &Shared) -> Option<Alarm> {
+    fn alarm(self, events: &Receiver<Fed>, shared: &Shared) -> Option<Alarm> {
         let Found { finding, index, time } = periodic_check::until_violation(self.history, events, shared)?;
         let is_unnamed = self.is_of_registers && finding.check == LINEARIZABLE;
         let kind = Some(finding.anomaly.kind).filter(|_| !is_unnamed);
@@ -77,6 +78,7 @@ fn subject(spec: &TestSpec) -> Subject<'_> {
         promise: &spec.promise,
         allow: &spec.options.allow,
         moves_clocks: Property::MovesClocks.holds_for_any(&spec.faults.kinds),
+        has_checkpoints: spec.has_checkpoints && Mode::of(&spec.promise) == Mode::Eventual,
     }
 }
 
@@ -125,16 +127,25 @@ impl Alarm {
     }
 }
 
+/// What the monitor learns, in the order of the history.
+#[derive(Debug)]
+#[allow(clippy::large_enum_variant, reason = "nearly all are events")]
+enum Fed {
+    Event(Event),
+    /// A checkpoint has ended, and all final reads that it made have completed.
+    Checkpoint,
+}
+
 /// The bounded queue through which the load sends events to the monitor.
 #[derive(Debug)]
 pub(crate) struct EventFeed {
     /// None once monitoring has ended.
-    sender: Mutex<Option<SyncSender<Event>>>,
+    sender: Mutex<Option<SyncSender<Fed>>>,
     overflowed: AtomicBool,
 }
 
 impl EventFeed {
-    fn new(backlog: usize) -> (Self, Receiver<Event>) {
+    fn new(backlog: usize) -> (Self, Receiver<Fed>) {
         let (sender, receiver) = sync_channel(backlog);
         let sender = Mutex::new(Some(sender));
         (Self { sender, overflowed: AtomicBool::new(false) }, receiver)
@@ -142,9 +153,18 @@ impl EventFeed {
 
     /// Queues an event without blocking. Call it in the order of the history. A full queue ends the monitoring.
     pub(crate) fn send(&self, event: Event) {
+        self.queue(Fed::Event(event));
+    }
+
+    /// Has the monitor judge the final reads that a checkpoint has made.
+    pub(crate) fn end_checkpoint(&self) {
+        self.queue(Fed::Checkpoint);
+    }
+
+    fn queue(&self, fed: Fed) {
         let mut sender = self.sender.lock();
         let Some(open) = sender.as_ref() else { return };
-        if let Err(e) = open.try_send(event) {
+        if let Err(e) = open.try_send(fed) {
             // A monitor that missed an event might be wrong about all that come later.
             self.overflowed.store(matches!(e, TrySendError::Full(_)), Ordering::Relaxed);
             *sender = None;
@@ -313,8 +333,13 @@ mod tests {
     }
 
     fn watcher() -> Watcher {
-        let subject =
-            Subject { model: "cas-register", promise: "linearizable", allow: &[], moves_clocks: false };
+        let subject = Subject {
+            model: "cas-register",
+            promise: "linearizable",
+            allow: &[],
+            moves_clocks: false,
+            has_checkpoints: false,
+        };
         Watcher::start(Watching::new(subject, vec![Box::new(Linearizable::cas_register())])).unwrap()
     }
 

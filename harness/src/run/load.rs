@@ -13,6 +13,7 @@
 pub(crate) mod arrivals;
 pub(crate) mod burst;
 mod cases;
+mod checkpoints;
 mod counters;
 mod events;
 mod extra_clients;
@@ -32,6 +33,7 @@ pub(crate) mod scheduler_lag;
 pub(crate) mod surge;
 mod versions;
 mod witnesses;
+mod worker;
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
@@ -44,11 +46,12 @@ use growler_nemesis::stage::FaultId;
 use growler_results::history::Recorder;
 use growler_workloads::dynamodb::exchange;
 use growler_workloads::generator::stale_finals::StaleFinals;
-use growler_workloads::workload::{BACK_OFF, Completion, Context, Executor, Generator, Invocation, Next};
+use growler_workloads::workload::{Completion, Context, Executor, Generator, Invocation, Next};
 use parking_lot::Mutex;
 use tokio::sync::{Notify, mpsc, watch};
 
 pub(crate) use self::cases::FinalLimit;
+use self::checkpoints::Checkpoints;
 pub use self::counters::Counters;
 pub(crate) use self::events::{completions, invoked};
 pub(crate) use self::extra_clients::{Crowd, Member, Purpose};
@@ -62,7 +65,7 @@ use super::load::scheduled_events::ScheduledEvents;
 use super::recording::exchanges::ExchangeRecorder;
 use super::recording::stalls::Stalls;
 use super::recording::stops::ClockJumps;
-use crate::clock::{RunClock, nanoseconds};
+use crate::clock::RunClock;
 use crate::target::Route;
 
 /// What the workers should be doing.
@@ -86,6 +89,7 @@ struct Source {
     /// The periods in which the workers sent only writes, in nanoseconds. One that has not ended yet ends at `u64::MAX`.
     long_lags: Vec<std::ops::Range<u64>>,
     minimums: Minimums,
+    checkpoints: Checkpoints,
     /// None if stale final reads are not repeated.
     stale_finals: Option<StaleFinals>,
     /// None unless a check compares the history's times with the servers' clocks.
@@ -146,6 +150,7 @@ impl Load {
                 first_racer: None,
                 long_lags: Vec::new(),
                 minimums: Minimums::default(),
+                checkpoints: Checkpoints::default(),
                 stale_finals: None,
                 clock_jumps: None,
                 is_ending: false,
@@ -237,71 +242,15 @@ impl Load {
         let mut source = self.source.lock();
         source.outages.begin(fault, outage, nodes);
         source.generator.outage_begins();
+        self.tell_disturbance(&mut source);
     }
 
     /// Lets workers return to the nodes of this fault, and returns the kind of outage that it had caused.
     pub(crate) fn outage_ends(&self, fault: FaultId) -> Option<Outage> {
-        self.source.lock().outages.end(fault)
-    }
-
-    /// Runs the worker with the number `client`, which sends through `executor`, until the generator is done or the mode is
-    /// `Stop`.
-    pub async fn work(&self, client: u64, executor: impl Executor) {
-        exchange::capturing(self.send_operations(client, executor)).await;
-    }
-
-    async fn send_operations(&self, client: u64, executor: impl Executor) {
-        let home = executor.home();
-        let mut mode = self.mode.clone();
-        let mut processes = Processes::new(client, self.concurrency);
-        loop {
-            match mode.wait_for(|m| *m != Mode::Hold).await.map(|m| *m) {
-                Ok(Mode::Go | Mode::Hold) => (),
-                Ok(Mode::Stop) | Err(_) => return,
-            }
-            if !self.prepare(&executor).await {
-                return;
-            }
-
-            let intended = match self.next_arrival(&mut mode).await {
-                Arrival::Now => None,
-                Arrival::At(ns) => Some(ns),
-                Arrival::ModeChanged => continue,
-            };
-
-            let intended = match self.await_rival(&mut mode).await {
-                races::Start::AtOnce => intended,
-                // The wait is growler's own, so it must not count as latency.
-                races::Start::AfterWaiting => intended.map(|_| self.clock.now_ns()),
-                races::Start::ModeChanged => continue,
-            };
-
-            match self.begin(client, &mut processes, home, intended) {
-                NextRequest::Done => return,
-                // In an open loop, a pause here or below would delay the next arrivals, and count as their latency.
-                NextRequest::Wait(_) if intended.is_some() => {
-                    self.arrivals.iter().for_each(|all| all.lock().skipped += 1);
-                }
-                NextRequest::Wait(longest) => {
-                    tokio::select! {
-                        biased;
-                        () = self.completed.notified() => (),
-                        _ = mode.changed() => (),
-                        () = tokio::time::sleep(longest) => (),
-                    }
-                }
-                NextRequest::Op(begun) => {
-                    self.sent.fetch_add(1, Ordering::Relaxed);
-                    if !self.complete(*begun, client, &mut processes, &executor).await && intended.is_none() {
-                        tokio::select! {
-                            biased;
-                            _ = mode.wait_for(|m| *m == Mode::Stop) => (),
-                            () = tokio::time::sleep(BACK_OFF) => (),
-                        }
-                    }
-                }
-            }
-        }
+        let mut source = self.source.lock();
+        let outage = source.outages.end(fault);
+        self.tell_disturbance(&mut source);
+        outage
     }
 
     /// Lets the executor do slow work, such as starting a process, before an operation is timed. False if the load stops first.
@@ -462,17 +411,6 @@ impl Load {
             log.record(ops, exchanges);
         }
     }
-
-    async fn next_arrival(&self, mode: &mut watch::Receiver<Mode>) -> Arrival {
-        let Some(arrivals) = &self.arrivals else { return Arrival::Now };
-        let Some(at) = arrivals.lock().take() else { return Arrival::Now };
-        let wait = at.saturating_sub(self.clock.elapsed());
-        tokio::select! {
-            biased;
-            _ = mode.wait_for(|m| *m != Mode::Go) => Arrival::ModeChanged,
-            () = growler_clock::sleep(wait) => Arrival::At(nanoseconds(at)),
-        }
-    }
 }
 
 /// An operation, and the recorded invocations of its request. The operation's own invocation comes first.
@@ -487,13 +425,4 @@ enum NextRequest {
     Op(Box<Invoked>),
     Wait(Duration),
     Done,
-}
-
-enum Arrival {
-    /// Closed loop: at once.
-    Now,
-    /// Open loop: it was due at this time, in nanoseconds since the run began.
-    At(u64),
-    /// The load was held or stopped before it was due.
-    ModeChanged,
 }

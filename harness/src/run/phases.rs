@@ -40,6 +40,8 @@ use crate::target::{System, shortage_event};
 const LOOK_EVERY: Duration = Duration::from_millis(100);
 /// How long final reads may take beyond the recovery deadline.
 const READING: Duration = Duration::from_secs(60);
+/// How long final reads wait for lagging replicas once a violation is certain.
+const AFTER_ALARM: Duration = Duration::from_secs(10);
 
 /// The number of backups and restores that the final reads may wait for, each up to `--table-wait`.
 const FINAL_RESTORES: u32 = 3;
@@ -104,7 +106,7 @@ impl Run {
         flow: ControlFlow<EndReason>,
     ) -> (ControlFlow<EndReason>, NemesisTask) {
         let Tasks { load, control, phase_end, .. } = tasks;
-        let MainPlan { start, end, nemesis, host, next_index, maintenance } = plan;
+        let MainPlan { start, end, overtime, nemesis, host, next_index, maintenance } = plan;
 
         let began = self.begin_phase(PhaseKind::Main, "");
         let has_fixed_end = self.spec.load.longest.is_none() && !self.spec.ends_with_cases();
@@ -116,12 +118,14 @@ impl Run {
             if flow.is_break() {
                 return flow;
             }
-            self.until_main_end(end, &nemesis, scene, load, control).await
+            self.until_main_end(end, overtime, &nemesis, scene, load, control).await
         };
         let (flow, pacing) = scheduler_lag::measure(load, waiting).await;
         // Dropping the maintenance routines aborts them.
         drop(routines);
         self.note_pacing(pacing, scene);
+        self.test.timings.pauses =
+            load.pauses().iter().map(|pause| pause.map(crate::clock::nanoseconds)).collect();
 
         // The workers only pause if the run continues, because they also make the final reads.
         control.tell_workers(if flow.is_continue() { Mode::Hold } else { Mode::Stop });
@@ -242,11 +246,13 @@ impl Run {
     }
 
     /// The time limit of the final reads, including `catch_up` for lagging streams, indexes or regions. While reads succeed, it
-    /// extends by the run's duration so far. If `alarmed` (by `--fail-fast`), it is only `--recovery` plus the time to settle.
+    /// extends by the run's duration so far. If `alarmed` (by `--fail-fast`), it is only the time to settle plus a
+    /// short wait, or `--recovery` if the user set that.
     fn final_reads_limit(&self, catch_up: Duration, alarmed: bool) -> FinalLimit {
         // The violation is already found, so only stale reads are waited for.
         if alarmed {
-            return FinalLimit { usual: self.spec.recovery.saturating_add(SETTLE), overtime: Duration::ZERO };
+            let wait = self.spec.options.recovery.unwrap_or(AFTER_ALARM);
+            return FinalLimit { usual: wait.saturating_add(SETTLE), overtime: Duration::ZERO };
         }
 
         let restores = if self.spec.workload.needs_archive() { FINAL_RESTORES } else { 0 };

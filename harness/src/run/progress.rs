@@ -114,15 +114,17 @@ impl Progress {
                 let done = ok + fail + info;
                 let rate = (done - before) as f64 / every.as_secs_f64();
                 before = done;
-                let left = phase_end.borrow().map(|end| end.saturating_sub(clock.elapsed()).as_secs());
+                let end = phase_end.borrow().map(|end| end + load.paused());
+                let left = end.map(|end| end.saturating_sub(clock.elapsed()).as_secs());
                 cases.update(load.owed_cases(), load.dropped_cases(), clock.elapsed());
                 let left = left.or_else(|| cases.seconds_left());
                 let left =
                     left.map(|seconds| format!("{seconds:>3} s left  ")).unwrap_or_default() + &cases.count();
-                let counts = format!(
-                    "{left}{rate:>6.0} ops/s  ok {ok}  fail {fail}  info {info}{}",
-                    display.scenario()
-                );
+                let doing = match load.paused_for() {
+                    Some(wait) => format!("  load paused for {} s, until the replicas agree", wait.as_secs()),
+                    None => display.scenario(),
+                };
+                let counts = format!("{left}{rate:>6.0} ops/s  ok {ok}  fail {fail}  info {info}{doing}");
                 match &display.bar {
                     Some(bar) => bar.set_message(format!("{counts}  faults: {}", changes.in_force())),
                     None => display.say(&format!("  {counts}  faults: {}", changes.take())),

@@ -24,7 +24,7 @@ pub(crate) fn shape(spec: &TestSpec, tables: Tables) -> Shape {
         tables,
         mode: Mode::of(&spec.promise),
         terms: terms(spec),
-        convergence: spec.recovery,
+        convergence: spec.convergence(),
         distrusts_images: spec.options.allow.iter().any(|name| admits(name, STALE_IMAGE)),
         clocks_jump: Property::MovesClocks.holds_for_any(&spec.faults.kinds),
         promise: Some(spec.promise.clone()),

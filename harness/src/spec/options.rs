@@ -321,13 +321,14 @@ pub(crate) struct TestOptions {
     #[arg(help_heading = VERDICT)]
     pub(crate) fail_fast: bool,
 
-    /// Deadline for serving requests again after faults are healed
+    /// Deadline for serving requests again after faults are healed [default: 60s, or three times a cluster file's `failover` if
+    /// that is more; 10s for the bundled store]
     ///
-    /// Under a consistency model without real time, replicas get as long again to show the last writes. Lagging for longer is
-    /// then a violation only if you set this option.
-    #[arg(long, default_value = "10s", value_parser = duration, value_name = "TIME")]
+    /// Under a consistency model without real time, replicas get as long again to show the last writes. If they may only be slow,
+    /// lagging for longer is a violation only if you set this option.
+    #[arg(long, value_parser = duration, value_name = "TIME")]
     #[arg(help_heading = VERDICT, hide_short_help = true)]
-    pub(crate) recovery: Duration,
+    pub(crate) recovery: Option<Duration>,
 
     /// The run is vacuous with fewer `ok` operations than this [default: 500]
     ///

@@ -99,11 +99,14 @@ fn resolve(options: &TestOptions, linked: Option<&Linked>) -> anyhow::Result<Tes
     let maintenance =
         maintenance::select(target.cluster(), &options.maintenance, workload.name, !kinds.is_empty())?;
     let mut baseline = options.known.gate(workload.name)?;
+    let recovery = options.recovery.unwrap_or_else(|| target.default_recovery());
     let mut spec = TestSpec {
         cases: cases::case_plan(options, baseline.as_mut(), !kinds.is_empty(), target.is_ours())?,
         baseline,
-        deadlines: options.waits.resolve(target.lag_bound(options.recovery), options.bounds.max_staleness),
+        deadlines: options.waits.resolve(target.lag_bound(recovery), options.bounds.max_staleness),
         restores: Restores::resolve(options, workload, &target)?,
+        deployment: target.deployment(),
+        has_checkpoints: false,
         target,
         workload,
         client,
@@ -120,7 +123,7 @@ fn resolve(options: &TestOptions, linked: Option<&Linked>) -> anyhow::Result<Tes
             maintenance,
         },
         load: load(options, timeout),
-        recovery: options.recovery,
+        recovery,
         fail_fast: options.fail_fast,
         seeds: Seeds::new(options.seed.unwrap_or_else(any_seed)),
         out: options.out.clone(),
@@ -130,6 +133,8 @@ fn resolve(options: &TestOptions, linked: Option<&Linked>) -> anyhow::Result<Tes
     };
     planner::choose(&mut spec)?;
     planner::enable_crash_points(&mut spec);
+    // Spending caps reserve nothing for the reads of checkpoints.
+    spec.has_checkpoints = spec.faults.scenarios.is_some() && spec.load.caps == [None; 3];
     Ok(spec)
 }
 

@@ -16,6 +16,7 @@ use std::time::Duration;
 
 use anyhow::bail;
 use growler_checker::collections::collect_tree::CollectTree;
+use growler_checker::convergence::write_order::settled::Deployment;
 use growler_nemesis::fault::properties::Property;
 use growler_nemesis::planner::Capabilities;
 use growler_results::files::test_file::TestFile;
@@ -33,6 +34,10 @@ use crate::terminal::counted;
 
 /// The least default of `--max-lag` for a cluster. Alternator holds stream records back for 10 s.
 const CLUSTER_LAG: Duration = Duration::from_secs(30);
+
+/// The defaults of `--recovery`.
+const RECOVERY: Duration = Duration::from_secs(60);
+const BUNDLED_RECOVERY: Duration = Duration::from_secs(10);
 
 /// The assumed time for endpoints to detect a dead node.
 const SLOW: Duration = Duration::from_secs(5);
@@ -64,6 +69,27 @@ pub(crate) struct Store {
 }
 
 impl Target {
+    /// The default of `--recovery`. It is generous unless the bound is known, since a wait ends as soon as the system has recovered.
+    pub(super) fn default_recovery(&self) -> Duration {
+        match self {
+            Self::Bundled(_) => BUNDLED_RECOVERY,
+            Self::Cluster(file) => RECOVERY.max(file.failover.saturating_mul(3)),
+            Self::Endpoints(_) => RECOVERY,
+        }
+    }
+
+    pub(super) fn deployment(&self) -> Deployment {
+        let is_shared =
+            |file: &ClusterFile| file.shared_endpoint.as_ref().is_some_and(|shared| shared.is_declared);
+        if self.cluster().is_some_and(|file| is_shared(file) || !file.backends().is_empty()) {
+            Deployment::Hidden
+        } else if self.is_ours() || self.endpoints().is_some_and(|endpoints| !endpoints.is_remote()) {
+            Deployment::OneHost
+        } else {
+            Deployment::SeveralHosts
+        }
+    }
+
     /// The default of `--max-lag`: `recovery` for the bundled store, and the same but at least `CLUSTER_LAG` for a cluster that
     /// growler starts. `None` for other targets.
     pub(super) fn lag_bound(&self, recovery: Duration) -> Option<Duration> {

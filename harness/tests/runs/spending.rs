@@ -51,7 +51,7 @@ fn shape(description: &Descriptor, tables: Tables) -> Shape {
         tables,
         mode: Mode::of(description.promises[0]),
         terms: Terms::default(),
-        convergence: Duration::from_secs(1),
+        convergence: Deadline::bound(Duration::from_secs(1)),
         distrusts_images: false,
         clocks_jump: false,
         catch_up: Deadline::bound(Duration::from_secs(1)),

@@ -36,6 +36,9 @@ pub trait ScenarioHost: Send {
     /// Starts the maintenance commands that are not running.
     fn maintain(&mut self);
 
+    /// Begins a checkpoint, if the load has those.
+    fn checkpoint(&mut self);
+
     /// A scenario begins.
     fn announce(&mut self, progress: ScenarioProgress);
 
@@ -173,6 +176,7 @@ impl Driver {
             Command::Witness(order) => self.host.order(order),
             Command::Mix(mix) => self.host.mix(mix),
             Command::Maintain => self.host.maintain(),
+            Command::Checkpoint => self.host.checkpoint(),
             Command::Announce(progress) => self.host.announce(progress),
         }
     }

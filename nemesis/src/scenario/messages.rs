@@ -73,7 +73,12 @@ pub struct Served {
 }
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+#[allow(clippy::struct_excessive_bools, reason = "they are independent")]
 pub struct LoadState {
+    /// A checkpoint is reading the keys that were written since the one before.
+    pub is_at_checkpoint: bool,
+    /// How long checkpoints have paused the load so far.
+    pub paused: Duration,
     pub is_reading_witnesses: bool,
     /// Bursts and witnesses have used up the coming arrivals.
     pub is_ahead_of_rate: bool,
@@ -119,6 +124,7 @@ pub(crate) enum Command {
     Witness(WitnessOrder),
     Mix(LoadMix),
     Maintain,
+    Checkpoint,
     Announce(ScenarioProgress),
 }
 

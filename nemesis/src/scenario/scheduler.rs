@@ -1,6 +1,9 @@
 //! Runs scenarios one after the other, with a rest between them, until the time is up or the goals are met.
 //!
 //! A kind of fault is *owed* until it has taken effect or is given up. Each owed kind has a reserve at the end of the main phase. A scenario or a rest that would use it up ends early.
+//!
+//! A rest may begin with a *checkpoint*, at which the load verifies that the replicas have converged. No scenario interrupts one, and
+//! the time for which it pauses the load prolongs the main phase.
 
 use std::time::Duration;
 
@@ -39,6 +42,12 @@ const FAULT_MIN: Duration = Duration::from_millis(500);
 const AGREEMENT: Duration = Duration::from_millis(1_500);
 const LOAD_WAIT: Duration = Duration::from_secs(10);
 
+/// No checkpoint begins while those so far have taken more than one part in this many of the main phase.
+const CHECKPOINT_PART: u32 = 5;
+
+/// How long a checkpoint may take without pausing the load. One begins only if that fits before the reserves.
+const CHECKPOINT_MARGIN: Duration = Duration::from_secs(2);
+
 /// After this many missed recoveries in a row, more scenarios would test nothing.
 const MISSED_RECOVERIES_MAX: u32 = 2;
 
@@ -70,6 +79,8 @@ pub(crate) struct Scheduler {
     provocation: Option<Activity>,
     records: Vec<Scenario>,
     longest_lag: u64,
+    /// The total time of the checkpoints that have ended.
+    at_checkpoints: Duration,
 }
 
 /// What the scheduler was told, and what it has observed.
@@ -111,6 +122,10 @@ enum State {
         injected: Option<Duration>,
         since: Duration,
     },
+    /// Until the load has ended its checkpoint. That time counts towards the rest.
+    AtCheckpoint {
+        since: Duration,
+    },
     /// The witnesses are read, and the load has some time without faults.
     Resting {
         since: Duration,
@@ -131,6 +146,7 @@ impl Scheduler {
             provocation: None,
             records: Vec::new(),
             longest_lag: 0,
+            at_checkpoints: Duration::ZERO,
             known: Knowledge {
                 view: View::new(settings.request.nodes.clone()),
                 leadership: Leadership::default(),
@@ -186,25 +202,43 @@ impl Scheduler {
                 let is_over = self.known.view.probed >= injected || now > deadline + AGREEMENT;
                 if is_over || (is_due && !self.known.settings.is_external) {
                     commands.push(Command::Witness(WitnessOrder::Read));
-                    self.state = State::Resting { since: now };
+                    self.state = if is_over && self.affords_checkpoint(now) {
+                        commands.push(Command::Checkpoint);
+                        State::AtCheckpoint { since: now }
+                    } else {
+                        State::Resting { since: now }
+                    };
                 }
+            }
+            State::AtCheckpoint { since } if !self.known.view.load.is_at_checkpoint => {
+                self.at_checkpoints += now.saturating_sub(since);
+                self.state = State::Resting { since };
             }
             State::Resting { since } if is_due || self.has_rested(now.saturating_sub(since)) => {
                 self.state = self.begin(now, &mut commands).map_or(State::Done, State::Running);
             }
-            State::Resting { .. } | State::Done => (),
+            State::AtCheckpoint { .. } | State::Resting { .. } | State::Done => (),
         }
         commands
     }
 
-    /// When the last fault is healed at the latest.
+    /// When the last fault is healed at the latest, unless a checkpoint pauses the load again.
     fn end(&self) -> Duration {
         let [start, end] = self.known.settings.request.window.map(Duration::from_nanos);
-        end - (end.saturating_sub(start) / 10).min(TAIL_MAX)
+        end - (end.saturating_sub(start) / 10).min(TAIL_MAX) + self.known.view.load.paused
+    }
+
+    /// Whether every node serves, and the run has time for a checkpoint.
+    fn affords_checkpoint(&self, now: Duration) -> bool {
+        let elapsed = now.saturating_sub(Duration::from_nanos(self.known.settings.request.window[0]));
+        self.known.view.missed_recoveries == 0
+            && self.at_checkpoints * CHECKPOINT_PART <= elapsed
+            && self.has_time(now + CHECKPOINT_MARGIN)
     }
 
     fn reserve(&self) -> Duration {
-        let length = self.end().saturating_sub(Duration::from_nanos(self.known.settings.request.window[0]));
+        let start = Duration::from_nanos(self.known.settings.request.window[0]);
+        let length = self.end().saturating_sub(start + self.known.view.load.paused);
         let share = length / self.known.settings.request.kinds.len().max(1) as u32;
         share.min(RESERVE_MAX)
     }

@@ -1,5 +1,6 @@
 //! The scheduler's decisions, without processes.
 
+mod checkpoints;
 mod disks;
 mod goals;
 mod simulation;

@@ -78,6 +78,8 @@ pub(crate) struct Situation<'a> {
     /// The kills, power losses and failed syncs that may have caused it.
     crashes: Vec<&'a FaultEntry>,
     knows_all_faults: bool,
+    /// How long the run waited for the replicas before the final reads.
+    waited_ns: Option<u64>,
     /// Whether the span begins at a write that a replica missed. Nodes may still avoid a replica that has just returned.
     begins_at_missed_write: bool,
 }
@@ -138,6 +140,7 @@ impl<'a> Situation<'a> {
             new_tenure,
             crashes,
             knows_all_faults,
+            waited_ns: finding.waited_ns,
             begins_at_missed_write: missed_write(contents, &finding.facts).is_some(),
         })
     }
@@ -205,8 +208,16 @@ impl<'a> Situation<'a> {
             self.scenario_clause(),
             self.leader_clause(),
             self.election_clause(),
+            self.wait_clause(),
         ];
         clauses.into_iter().flatten()
+    }
+
+    /// How long the run waited for the replicas, if the finding rests on final reads.
+    pub(crate) fn wait_clause(&self) -> Option<String> {
+        self.waited_ns.map(|ns| {
+            format!("the final reads began {} after the key's last write and the last heal", duration(ns))
+        })
     }
 
     fn fault_clause(&self) -> Option<String> {

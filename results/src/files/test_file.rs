@@ -9,6 +9,7 @@ mod secrets;
 use std::collections::BTreeMap;
 
 use growler_checker::collections::collect_tree::CollectTree;
+use growler_checker::convergence::write_order::settled::Deployment;
 use growler_checker::finding::Note;
 use growler_checker::history::Operation;
 use growler_checker::model::descriptor::ModelKind;
@@ -106,6 +107,9 @@ pub struct TestFile {
     /// The workload's part of the `--baseline` file. Absent without a baseline.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub baseline: Option<Gate>,
+    /// Where the nodes ran, and how the clients reached them. May be absent.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub deployment: Option<Deployment>,
     /// Whether the nodes' logs may hold a secret. A rebuilt report then does not quote them. May be absent.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub logs_may_hold_secrets: Option<bool>,
@@ -255,6 +259,9 @@ pub struct Timings {
     pub phases: Vec<Phase>,
     /// One entry for each heal that left no fault active.
     pub recoveries: Vec<Recovery>,
+    /// The start and end of each period in which a checkpoint paused the load, ns since the run began. Absent if there was none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub pauses: Vec<[u64; 2]>,
     /// When and why the load ended early. Absent unless a violation (`--fail-fast`) or a cap ended it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub stopped_early: Option<StoppedEarly>,

@@ -318,7 +318,7 @@ pub(crate) fn is_throttled(op: &Operation<'_>) -> bool {
 
 pub(crate) fn is_request(op: &Operation<'_>) -> bool {
     let error = op.completion.and_then(Event::error_name);
-    op.via() != Some(EXPIRY) && error.is_none_or(|error| !NO_REQUEST.contains(&error))
+    op.via() != Some(EXPIRY) && !op.is_provisional() && error.is_none_or(|error| !NO_REQUEST.contains(&error))
 }
 
 /// Why a request was not served: the name of its error, or `unknown`. For a throttled transaction it is the cancellation reason

@@ -288,6 +288,7 @@ fn test(operations: u64) -> TestFile {
                 phase("recovery", 26_000, 30_000),
             ],
             recoveries: HEALS.iter().map(recovery).collect(),
+            pauses: Vec::new(),
             stopped_early: None,
         },
         ..TestFile::default()

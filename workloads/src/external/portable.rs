@@ -1,9 +1,9 @@
 //! Restricts a generator to what the client protocol can express, before anything is recorded.
 
-use growler_checker::history::{Consistency, Event, FINAL};
+use growler_checker::history::{CHECKPOINT, Consistency, Event, FINAL};
 use serde_json::Value;
 
-use crate::workload::{Context, Generator, Invocation, Mode, Next, Witness};
+use crate::workload::{Checkpoint, Context, Disturbance, Generator, Invocation, Mode, Next, Witness};
 
 /// Values that replace deletes start here: above those of the generators, and within 32 bits.
 const FIRST_VALUE: i64 = 1_000_000_000;
@@ -34,7 +34,7 @@ impl Portable {
         }
         // A client has one kind of read, and the promise says which.
         let consistency = (self.mode == Mode::Eventual && op.f == "read").then_some(Consistency::Eventual);
-        let via = op.via.take().filter(|via| *via == FINAL);
+        let via = op.via.take().filter(|via| *via == FINAL || *via == CHECKPOINT);
         Invocation { via, context: None, consistency, ..op }
     }
 
@@ -63,6 +63,18 @@ impl Generator for Portable {
 
     fn outage_begins(&mut self) {
         self.inner.outage_begins();
+    }
+
+    fn follow(&mut self, disturbance: &Disturbance) {
+        self.inner.follow(disturbance);
+    }
+
+    fn begin_checkpoint(&mut self) {
+        self.inner.begin_checkpoint();
+    }
+
+    fn checkpoint(&mut self) -> Option<&mut dyn Checkpoint> {
+        self.inner.checkpoint()
     }
 
     fn burst(&mut self, seed: u64) -> Option<Invocation> {

@@ -4,17 +4,14 @@
 //! each once: removing one that may never have existed proves nothing.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::Duration;
 
 use growler_checker::history::{Event, EventType, Key};
 use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
-use serde_json::{Value, json};
+use serde_json::json;
 
-use super::{
-    Ending, FinalReads, Hops, KeyPool, OpenWrites, Recent, ReplicaReads, Through, eventual_read, invocation,
-};
-use crate::workload::{Context, Generator, Invocation, Next, Shape, Witness};
+use super::{Checkpoints, Hops, KeyPool, Recent, Through, eventual_read, invocation};
+use crate::workload::{Checkpoint, Context, Generator, Invocation, Next, Shape, Witness};
 
 /// How often a workload does what, in percent; the rest are additions.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -34,18 +31,11 @@ pub(crate) struct ElementsGenerator {
     rng: ChaCha8Rng,
     keys: KeyPool,
     hops: Hops,
-    open: OpenWrites,
     added: i64,
     written: Recent<Key>,
     /// Of the keys in use, the elements that were acknowledged and that nobody tries to remove.
     present: BTreeMap<Key, BTreeSet<i64>>,
-    /// Of every key, the elements that somebody tried to add.
-    tried: BTreeMap<Key, Vec<i64>>,
-    /// Whether a replica can only be asked for elements that are named.
-    by_element: bool,
-    through: Through,
-    convergence: Duration,
-    ending: Option<Ending>,
+    checkpoints: Checkpoints,
 }
 
 impl ElementsGenerator {
@@ -58,21 +48,15 @@ impl ElementsGenerator {
             rng: ChaCha8Rng::seed_from_u64(shape.seed),
             keys: KeyPool::new(&Shape { ops_per_key: shape.ops_per_key.min(life), ..shape.clone() }),
             hops: Hops::new(STAYS.0, STAYS.1),
-            open: OpenWrites::default(),
             added: 0,
             written: Recent::default(),
             present: BTreeMap::new(),
-            tried: BTreeMap::new(),
-            by_element,
-            through,
-            convergence: shape.convergence,
-            ending: None,
+            checkpoints: Checkpoints::new(shape, through, by_element),
         }
     }
 
-    fn add(&mut self, key: &Key) -> Invocation {
+    fn add(&mut self) -> Invocation {
         self.added += 1;
-        self.tried.entry(key.clone()).or_default().push(self.added);
         invocation("add", json!(self.added))
     }
 
@@ -84,26 +68,12 @@ impl ElementsGenerator {
         present.remove(&element);
         Some(invocation("remove", json!(element)))
     }
-
-    fn replica_reads(&self) -> ReplicaReads {
-        let read = |key: &Key| {
-            let asked = match self.through {
-                Through::Replicas if self.by_element => {
-                    json!(self.tried.get(key).map_or(&[][..], Vec::as_slice))
-                }
-                Through::Replicas | Through::Reads => Value::Null,
-            };
-            Invocation { value: asked, ..eventual_read(key) }
-        };
-        let reads = self.keys.used().iter().map(read).collect();
-        ReplicaReads::new(reads, self.through, self.convergence).after(self.open.sessions())
-    }
 }
 
 impl Generator for ElementsGenerator {
     fn next(&mut self, context: &Context) -> Next {
-        if let Some(ending) = &mut self.ending {
-            return ending.next(context);
+        if let Some(next) = self.checkpoints.final_read(context) {
+            return next;
         }
         let node = self.hops.node(context, &mut self.rng);
         let key = self.keys.pick(&mut self.rng).key.clone();
@@ -112,7 +82,7 @@ impl Generator for ElementsGenerator {
         let op = match removes.then(|| self.remove(&key)).flatten() {
             Some(remove) => remove,
             None if roll < self.share.reads => eventual_read(&key),
-            None => self.add(&key),
+            None => self.add(),
         };
         Next::Op(Invocation { key: Some(key), node: Some(node), ..op })
     }
@@ -120,15 +90,12 @@ impl Generator for ElementsGenerator {
     fn next_write(&mut self, context: &Context) -> Next {
         let node = self.hops.node(context, &mut self.rng);
         let key = self.keys.pick(&mut self.rng).key.clone();
-        Next::Op(Invocation { node: Some(node), ..self.add(&key).on(key) })
+        Next::Op(Invocation { node: Some(node), ..self.add().on(key) })
     }
 
     fn update(&mut self, event: &Event) {
         self.keys.update(event);
-        self.open.update(event);
-        if let Some(ending) = &mut self.ending {
-            return ending.update(event);
-        }
+        self.checkpoints.update(event);
         let (Some(key), Some(element)) = (&event.key, event.value.as_i64()) else { return };
         if event.kind == EventType::Ok && event.f == "add" && self.keys.has(key) {
             self.written.note(key);
@@ -140,28 +107,39 @@ impl Generator for ElementsGenerator {
         }
     }
 
+    fn begin_checkpoint(&mut self) {
+        if self.checkpoints.begin() {
+            self.keys.retire_all();
+        }
+    }
+
+    fn checkpoint(&mut self) -> Option<&mut dyn Checkpoint> {
+        self.checkpoints.current()
+    }
+
     fn burst(&mut self, seed: u64) -> Option<Invocation> {
         self.written.starting_at(seed).find(|key| self.keys.pick_again(key).is_some()).map(eventual_read)
     }
 
     fn witness(&mut self) -> Option<Witness> {
         let key = self.keys.set_aside();
-        let write = self.add(&key).on(key.clone());
+        let write = self.add().on(key.clone());
         let delete =
             (self.share.removes > 0).then(|| invocation("remove", write.value.clone()).on(key.clone()));
         Some(Witness { write, delete, read: eventual_read(&key) })
     }
 
     fn finish(&mut self) {
-        if self.ending.is_none() {
-            let reads = self.keys.used().iter().map(eventual_read).collect();
-            self.ending = Some(Ending::new(Some(self.replica_reads()), FinalReads::new(reads)));
-        }
+        self.checkpoints.finish(self.keys.used());
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use std::time::Duration;
+
+    use serde_json::Value;
+
     use super::*;
     use crate::workload::{Mode, Popularity};
     use growler_checker::history::{Consistency, Number, Process, REPLICA_READ};

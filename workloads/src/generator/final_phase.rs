@@ -1,12 +1,10 @@
-//! The final phase of a load: first the replica reads, if any, and then the ordinary reads.
-//!
-//! The order matters: read repair would make replicas agree that would never have converged by themselves.
+//! The final phase of a load: how many reads it takes, and what generators keep for it.
 
 use std::collections::BTreeSet;
 
 use growler_checker::history::{Event, EventType};
 
-use super::{FinalReads, ReplicaReads};
+use super::{Checkpoints, FinalReads};
 use crate::workload::{Context, Invocation, Mode, Next};
 use growler_checker::history::REPLICA_READ;
 
@@ -15,41 +13,7 @@ use growler_checker::history::REPLICA_READ;
 pub fn final_reads(mode: Mode, nodes: u64) -> u64 {
     match mode {
         Mode::Strong => FinalReads::of_a_key(nodes),
-        Mode::Eventual => FinalReads::of_a_key(nodes) + ReplicaReads::of_a_key(nodes),
-    }
-}
-
-/// The reads of the end.
-#[derive(Debug, Clone)]
-pub(crate) struct Ending {
-    replicas: Option<ReplicaReads>,
-    reads: FinalReads,
-}
-
-impl Ending {
-    /// Replicas first, where they are asked at all.
-    #[must_use]
-    pub(crate) fn new(replicas: Option<ReplicaReads>, reads: FinalReads) -> Self {
-        Self { replicas, reads }
-    }
-
-    /// The next read for this worker.
-    pub(crate) fn next(&mut self, context: &Context) -> Next {
-        if let Some(replicas) = &mut self.replicas {
-            match replicas.next(context) {
-                Next::Done => self.replicas = None,
-                next => return next,
-            }
-        }
-        self.reads.next(context)
-    }
-
-    /// Takes an event.
-    pub(crate) fn update(&mut self, event: &Event) {
-        match &mut self.replicas {
-            Some(replicas) => replicas.update(event),
-            None => self.reads.update(event),
-        }
+        Mode::Eventual => FinalReads::of_a_key(nodes) + Checkpoints::final_reads_of_a_key(nodes),
     }
 }
 

@@ -180,6 +180,15 @@ impl KeyPool {
         }
     }
 
+    /// Replaces every key that has had an operation.
+    pub(crate) fn retire_all(&mut self) {
+        for slot in 0..self.slots.len() {
+            if self.slots[slot].operations > 0 {
+                self.replace(slot);
+            }
+        }
+    }
+
     /// The keys in use.
     pub(crate) fn states(&self) -> &[KeyState] {
         &self.slots
@@ -200,8 +209,7 @@ impl KeyPool {
     fn take(&mut self, slot: usize) -> &KeyState {
         let state = &self.slots[slot];
         if state.operations >= self.operations_per_key || state.indeterminate >= MAX_INDETERMINATE {
-            self.slot_of.remove(&state.key);
-            self.slots[slot] = self.fresh(slot);
+            self.replace(slot);
         }
         let state = &mut self.slots[slot];
         state.operations += 1;
@@ -227,6 +235,11 @@ impl KeyPool {
         let key = KeyState::new(self.prefix, self.used.len()).key;
         self.used.push(key.clone());
         key
+    }
+
+    fn replace(&mut self, slot: usize) {
+        self.slot_of.remove(&self.slots[slot].key);
+        self.slots[slot] = self.fresh(slot);
     }
 
     fn fresh(&mut self, slot: usize) -> KeyState {

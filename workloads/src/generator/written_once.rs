@@ -5,6 +5,8 @@
 //!
 //! Each needs final reads through every node. The interval between them therefore grows with the age of the load, and their
 //! number grows only with its logarithm: at most about 650 in 30 s, 1,900 in an hour and 2,700 in a day.
+//!
+//! Unless the run has a cap, each partition adds up to 64 on its isolated side, where a write's only copy may be a hint.
 
 use std::time::Duration;
 
@@ -18,6 +20,11 @@ const SPACING: u32 = 40;
 /// The interval between two keys is this part of the load's age, and at least [`INTERVAL_MIN`].
 const AGE_DIVISOR: u32 = 250;
 const INTERVAL_MIN: Duration = Duration::from_millis(25);
+
+/// The most keys that are written to the isolated side of one partition. Each interval between them is longer than the last by
+/// [`ISOLATED_STEP`], so that they span about ten seconds.
+const ISOLATED_MAX: u32 = 64;
+const ISOLATED_STEP: Duration = Duration::from_millis(5);
 
 /// About how many such keys a load of this size has, at most.
 #[must_use]
@@ -36,6 +43,10 @@ pub(crate) struct WrittenOnce {
     operations_since: u32,
     /// The oldest first.
     keys: Vec<Key>,
+    /// The nodes that a partition has isolated, how many keys they got, and when their next is due.
+    isolated: Vec<usize>,
+    isolated_keys: u32,
+    isolated_due: Duration,
 }
 
 impl WrittenOnce {
@@ -51,6 +62,23 @@ impl WrittenOnce {
         self.due = now + (age / AGE_DIVISOR).max(INTERVAL_MIN);
         self.operations_since = 0;
         true
+    }
+
+    /// Takes the nodes that are isolated from now on.
+    pub(crate) fn follow(&mut self, isolated: &[usize]) {
+        if self.isolated != isolated {
+            (self.isolated, self.isolated_keys) = (isolated.to_vec(), 0);
+        }
+    }
+
+    /// The isolated node that should get a new key at this time of the run, if any.
+    pub(crate) fn take_isolated_turn(&mut self, now: Duration) -> Option<usize> {
+        if self.isolated.is_empty() || self.isolated_keys >= ISOLATED_MAX || now < self.isolated_due {
+            return None;
+        }
+        self.isolated_keys += 1;
+        self.isolated_due = now + ISOLATED_STEP * self.isolated_keys;
+        Some(self.isolated[self.isolated_keys as usize % self.isolated.len()])
     }
 
     pub(crate) fn add(&mut self, key: Key) {

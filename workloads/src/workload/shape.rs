@@ -27,7 +27,7 @@ pub struct Shape {
     /// The properties of the store that checks rely on, and the bounds beyond its promise.
     pub terms: Terms,
     /// How long the replicas may take to agree once nothing is broken or written any more.
-    pub convergence: Duration,
+    pub convergence: Deadline,
     /// Old images are known to be wrong, so more reads must make up for them.
     pub distrusts_images: bool,
     /// The clocks of its nodes are made to jump.
@@ -61,7 +61,7 @@ pub struct Shape {
 /// A small, strongly consistent load on a local server.
 impl Default for Shape {
     fn default() -> Self {
-        let convergence = Duration::from_secs(10);
+        let convergence = Deadline::bound(Duration::from_secs(10));
         Self {
             keys: 4,
             popularity: Popularity::Uniform,
@@ -74,7 +74,7 @@ impl Default for Shape {
             convergence,
             distrusts_images: false,
             clocks_jump: false,
-            catch_up: Deadline::bound(convergence),
+            catch_up: convergence,
             regions: Vec::new(),
             clock_start: Instant::now(),
             duration: Duration::from_secs(30),
@@ -92,7 +92,7 @@ impl Default for Shape {
     }
 }
 
-/// How long a stream or global index gets to catch up after the last write.
+/// How long replicas, a stream or a global index get to catch up after the last write.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Deadline {
     /// How long it is waited for.

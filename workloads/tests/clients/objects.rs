@@ -22,7 +22,7 @@ fn workload(name: &str) -> ExternalWorkload {
         tables: Tables::own(""),
         mode: Mode::Strong,
         terms: Terms::default(),
-        convergence: PATIENCE,
+        convergence: Deadline::bound(PATIENCE),
         distrusts_images: false,
         clocks_jump: false,
         catch_up: Deadline::bound(PATIENCE),

@@ -29,7 +29,7 @@ fn by_version(index: &VersionIndex<'_>, writes: &[OpId], [one, other]: [OpId; 2]
     versioned.find(|&write| index.lacks(one, write) != index.lacks(other, write))
 }
 
-/// The later of the writes whose values the two responses show. If one response has no item, the first delete after
+/// The later of the writes whose values the two responses show. If one response has no item, the last delete after
 /// that write instead, if there is one, preferring an acknowledged delete. None if neither response shows a written value.
 fn by_value(index: &VersionIndex<'_>, writes: &[OpId], reads: [OpId; 2]) -> Option<OpId> {
     let values = reads.map(|read| Contents::of(index, read).value);
@@ -41,7 +41,7 @@ fn by_value(index: &VersionIndex<'_>, writes: &[OpId], reads: [OpId; 2]) -> Opti
     let has_absence = values.iter().any(|value| value.is_null());
     let is_later_delete = |&write: &OpId| write > later && index.entry_at(write).act == Action::Delete;
     let deletes = writes.iter().copied().filter(|_| has_absence).filter(is_later_delete);
-    Some(first_acknowledged(index, deletes).unwrap_or(later))
+    Some(first_acknowledged(index, deletes.rev()).unwrap_or(later))
 }
 
 /// Takes the last write of each set element that only one of the responses has, and returns the earliest of these writes,

@@ -11,7 +11,7 @@
 //! - otherwise, or if they follow a later write, the [final reads](crate::convergence::final_reads).
 //!   It is unknown which replicas served them.
 //!
-//! Responses are not final while a fault that keeps nodes from responding is active.
+//! Responses are not final while a fault that keeps nodes from responding is active, or if they are provisional.
 
 pub(in crate::convergence) use crate::convergence::final_reads::QuietPeriods;
 use crate::convergence::final_reads::{Round, Timing, is_not_a_replica};
@@ -44,6 +44,13 @@ impl End {
         self.answers.last().copied().unwrap_or_default()
     }
 
+    /// How long the test let the key rest, without writes or faults, before it took these reads as final. `None` unless it
+    /// marked them.
+    pub(in crate::convergence) fn waited_ns(&self, index: &VersionIndex<'_>) -> Option<u64> {
+        let first = index.operation(*self.answers.first()?);
+        first.is_marked_final().then(|| first.start_ns().saturating_sub(self.quiet_ns))
+    }
+
     /// The history indexes of the final reads, in order of invocation.
     pub(in crate::convergence) fn indexes(&self, index: &VersionIndex<'_>) -> Vec<u64> {
         self.answers.iter().map(|&read| index.operation(read).index).collect()
@@ -57,6 +64,8 @@ pub(in crate::convergence) enum Ending {
     Unwritten,
     /// The key has no final read.
     Unread,
+    /// The test stopped waiting for the replicas without taking any read as final.
+    Provisional,
     /// This replica read is its node's last, but it did not succeed or was not part of the last round.
     Uncovered(OpId),
     /// The fault that began at the event with this index was still active.
@@ -78,8 +87,11 @@ impl QuietPeriods<'_> {
     pub(in crate::convergence) fn ending(&self, index: &VersionIndex<'_>, key_ops: &[OpId]) -> Ending {
         let Some(written_ns) = last_write_ns(index, key_ops) else { return Ending::Unwritten };
         let operations = key_ops.iter().map(|&op_id| index.operation(op_id));
-        let round = last_round(index, key_ops).filter(|_| !self.outdates_replica_reads(operations.clone()));
+        let round =
+            last_round(index, key_ops, self).filter(|_| !self.outdates_replica_reads(operations.clone()));
+        let is_provisional = |&read: &OpId| index.operation(read).is_provisional();
         let (answers, source) = match round {
+            Some(Ok(round)) if round.iter().any(is_provisional) => return Ending::Provisional,
             Some(Ok(round)) => {
                 match round.iter().find_map(|&read| self.fault_during(index.operation(read))) {
                     Some(fault) => return Ending::Unhealed(fault),
@@ -92,6 +104,7 @@ impl QuietPeriods<'_> {
                 match last.timing {
                     Timing::Settled => {}
                     Timing::Early => return Ending::Unread,
+                    Timing::Provisional => return Ending::Provisional,
                     Timing::DuringFault(fault) => return Ending::Unhealed(fault),
                 }
                 let op_id = |read: &&Operation<'_>| {
@@ -124,7 +137,11 @@ struct NodeReads<'b> {
 
 /// The last `replica-read` of every node that stores the key. `Err` has such a read that did not succeed or is out of
 /// date, which leaves its node uncovered. `None` if there are no such reads.
-fn last_round(index: &VersionIndex<'_>, key_ops: &[OpId]) -> Option<Result<Vec<OpId>, OpId>> {
+fn last_round(
+    index: &VersionIndex<'_>,
+    key_ops: &[OpId],
+    quiet: &QuietPeriods<'_>,
+) -> Option<Result<Vec<OpId>, OpId>> {
     let mut nodes: Vec<NodeReads<'_>> = Vec::new();
     for &op_id in key_ops.iter().filter(|&&op_id| index.operation(op_id).is_replica_read()) {
         let node = index.operation(op_id).node().unwrap_or_default();
@@ -135,7 +152,11 @@ fn last_round(index: &VersionIndex<'_>, key_ops: &[OpId]) -> Option<Result<Vec<O
             None => nodes.push(NodeReads { node, last: op_id, before: None }),
         }
     }
-    nodes.retain(|asked| !is_not_a_replica(index.operation(asked.last)));
+    let latest = index.operation(nodes.iter().map(|asked| asked.last).max()?);
+    nodes.retain(|asked| {
+        let last = index.operation(asked.last);
+        !is_not_a_replica(last) && !quiet.is_of_earlier_checkpoint(last, latest)
+    });
     let asked_before = nodes.iter().filter_map(|asked| asked.before).max();
     let mut answers: Vec<OpId> = nodes.iter().map(|asked| asked.last).collect();
     answers.sort_unstable();

@@ -152,7 +152,7 @@ impl Audit {
                 ElementOutcome::Lost { .. } if let Some(why) = doubt => self.findings.undecided(why),
                 ElementOutcome::Lost { latency_ms, absent } => {
                     self.totals.lost_ms.push(latency_ms);
-                    self.lost(object, element, absent, holder);
+                    self.lost(object, element, absent, holder, quiet);
                 }
             }
         }
@@ -160,12 +160,21 @@ impl Audit {
 
     /// Reports as lost an element that the read `absent` lacks. `holder` is a final read that has the element. If there is one,
     /// and `absent` is final too, the finding is a divergence instead, reported once per read.
-    fn lost(&mut self, object: &Object<'_>, element: &Element<'_>, absent: ReadId, holder: Option<ReadId>) {
+    fn lost(
+        &mut self,
+        object: &Object<'_>,
+        element: &Element<'_>,
+        absent: ReadId,
+        holder: Option<ReadId>,
+        quiet: &QuietPeriods<'_>,
+    ) {
         let operation = |read: ReadId| object.reads[read].operation;
         let (add, read, seen) = (cited_add(element), operation(absent), element.last_present.map(operation));
         let finding = |name, facts| {
+            let added_ns = add.end_ns().unwrap_or(add.start_ns());
+            let waited_ns = read.is_marked_final().then(|| quiet.delay(read, added_ns).quiet_ns);
             let finding = Finding::new(name, object.key, vec![add.index, read.index], facts);
-            finding.with_context(seen.map(|seen| seen.index))
+            Finding { waited_ns, ..finding }.with_context(seen.map(|seen| seen.index))
         };
         let (element, cited) = (|| element.value.clone(), Op::from(add));
         match holder.filter(|_| object.final_reads.contains(&absent)) {

@@ -6,9 +6,13 @@
 //! The ordinary checks, verifiers and diagnoses run on the events so far, in which open operations are indeterminate. A
 //! finding counts only if no later event can explain it away ([`prefix`]), or give it a name that is allowed ([`renaming`]).
 //! If the checks treat keys independently, they get only the keys that have new events ([`recent`]).
+//!
+//! The checks of the final state run after a checkpoint, on the keys whose final reads it has made. Nobody writes those again.
 
 mod recent;
 mod renaming;
+
+use std::collections::BTreeSet;
 
 use recent::Recent;
 use renaming::{Allowed, Grade, ORIGINS, names_causes};
@@ -17,10 +21,11 @@ use super::{Divisibility, prefix};
 use crate::accounting::checks::{OnPrefix, RuleSource, on_prefix};
 use crate::anomaly::NIL_BALANCE;
 use crate::anomaly::dynamodb::PHANTOM_ITEM;
+use crate::collections::index_sort::IndexSort;
 use crate::dynamodb::add_checks;
 use crate::evaluation::Plan;
 use crate::finding::{Finding, Verification};
-use crate::history::{Event, History};
+use crate::history::{Event, FINAL, History, Key, Process};
 use crate::promise::constrains_final_state;
 use crate::verdict::{Budget, Check};
 
@@ -42,6 +47,8 @@ pub struct Subject<'a> {
     pub allow: &'a [String],
     /// Whether faults may move the clocks of the servers.
     pub moves_clocks: bool,
+    /// Whether checkpoints make the final reads of some keys during the run.
+    pub has_checkpoints: bool,
 }
 
 impl Subject<'_> {
@@ -83,9 +90,14 @@ impl Subject<'_> {
             // The only later writes that can be foreseen are a register's deletes.
             OnPrefix::WithLaterWrites => matches!(self.model, "register" | "cas-register"),
             OnPrefix::WithSteadyClocks => !self.moves_clocks,
+            OnPrefix::AtCheckpoint => self.has_checkpoints,
             OnPrefix::Unsound => false,
         }
     }
+}
+
+fn needs_final_reads(check: &dyn Check) -> bool {
+    on_prefix(check.name()) == OnPrefix::AtCheckpoint
 }
 
 fn judges_promise(check: &str) -> bool {
@@ -97,6 +109,10 @@ pub struct Growing {
     plan: Plan,
     allowed: Allowed,
     recent: Recent,
+    /// The nemesis' events.
+    faults: Vec<Event>,
+    /// The keys with a final read since the last checkpoint ended.
+    concluded: BTreeSet<Key>,
 }
 
 impl Growing {
@@ -111,12 +127,17 @@ impl Growing {
         let mut plan = Plan::of_checks(model, promise, checks, &History::default(), false);
         plan.is_of_prefix = true;
         plan.budget = BUDGET;
-        Self { plan, allowed: Allowed::new(allow), recent: Recent::new(model, is_divisible, bytes_max) }
+        let recent = Recent::new(model, is_divisible, bytes_max);
+        Self { plan, allowed: Allowed::new(allow), recent, faults: Vec::new(), concluded: BTreeSet::new() }
     }
 
-    /// Appends the next event of a client. Beyond the memory limit, the groups of keys that have been idle for longest are
+    /// Appends the next event. Beyond the memory limit, the groups of keys that have been idle for longest are
     /// forgotten, and their later events are ignored.
     pub fn push(&mut self, event: Event) {
+        if event.process == Process::Nemesis {
+            return self.faults.push(event);
+        }
+        self.concluded.extend(event.key.clone().filter(|_| event.via.as_deref() == Some(FINAL)));
         self.recent.push(event);
     }
 
@@ -144,11 +165,28 @@ impl Growing {
         self.recent.has_missed |= is_needed && !has_later;
         events.extend(later.into_iter().flatten());
 
-        let history = History::new(&events).ok()?;
+        self.first_certain(&events, &|check| !needs_final_reads(check) && (has_later || !needs_later(check)))
+    }
+
+    /// Checks the final state of the keys that a checkpoint has concluded, and returns the first violation that will not be
+    /// allowed, if any. Call it when that checkpoint has ended.
+    pub fn violation_at_checkpoint(&mut self) -> Option<Finding> {
+        let mut events = self.recent.of_keys(&std::mem::take(&mut self.concluded));
+        events.extend(self.faults.iter().cloned());
+        events.index_sort_by_key(|event| event.index);
+        self.first_certain(&events, &needs_final_reads)
+    }
+
+    fn first_certain(
+        &mut self,
+        events: &[Event],
+        is_selected: &dyn Fn(&dyn Check) -> bool,
+    ) -> Option<Finding> {
+        let history = History::new(events).ok()?;
         self.add_checks_of_calls(&history);
         self.plan.turn_to(&history).ok()?;
         let mut evaluation = self.plan.begin();
-        self.plan.run_selected(&history, &|check| has_later || !needs_later(check), &mut evaluation);
+        self.plan.run_selected(&history, is_selected, &mut evaluation);
 
         let reports = evaluation.reports.into_iter();
         let standing = reports.filter(|(check, report)| !prefix::may_read_ahead(&self.plan, check, report));

@@ -46,7 +46,10 @@ pub(super) fn check(
         OnPrefix::Sound | OnPrefix::WithoutPhantoms => true,
         OnPrefix::InRealTime => is_real_time,
         OnPrefix::WithLaterWrites => has_later,
-        OnPrefix::BeforeFinalReads | OnPrefix::WithSteadyClocks | OnPrefix::Unsound => false,
+        OnPrefix::BeforeFinalReads
+        | OnPrefix::WithSteadyClocks
+        | OnPrefix::AtCheckpoint
+        | OnPrefix::Unsound => false,
     };
     let history = run.prepare(&events)?;
     run.examine(&history, operations, &|check| selected(check) && is_sound(check));

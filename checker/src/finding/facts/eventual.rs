@@ -32,16 +32,27 @@ facts! {
         },
         /// No final read shows `write`, and nothing can have replaced it. `predecessor` is set if the proof rests on
         /// the session guarantees: it is the write that the final reads show, which those guarantees order before
-        /// `write`.
+        /// `write`. If `settled` is set too, the proof rests instead on that read, by which every node had returned that value.
         LostWrite {
             write: State,
             observed: State,
             #[serde(skip_serializing_if = "Option::is_none")]
             predecessor: Option<Op>,
+            #[serde(skip_serializing_if = "Option::is_none")]
+            settled: Option<Op>,
             final_reads: Vec<Op>,
         },
-        /// A read shows a write that a delete had replaced. `write` is unknown if no response names its version.
-        Resurrected { write: Option<Op>, delete: Op, observed: State, basis: Basis, final_reads: Vec<Op> },
+        /// A read shows a write that a delete had replaced. `write` is unknown if no response names its version. `settled` is set if
+        /// the proof rests on that read, by which every node had returned the value.
+        Resurrected {
+            write: Option<Op>,
+            #[serde(skip_serializing_if = "Option::is_none")]
+            settled: Option<Op>,
+            delete: Op,
+            observed: State,
+            basis: Basis,
+            final_reads: Vec<Op>,
+        },
         /// A read shows a lower timestamp than that of a write that it must include.
         LowerTimestampWon {
             write: State,

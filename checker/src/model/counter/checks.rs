@@ -317,7 +317,7 @@ fn why_undecided(name: &str, sum: i128, is_right: Option<bool>, timing: Timing) 
             "{name} ended at {sum}, which is within the bounds, but its indeterminate increments have too many \
              sums to try"
         )),
-        (_, Timing::Early) => Some(format!(
+        (_, Timing::Early | Timing::Provisional) => Some(format!(
             "{name} was last read as {sum}, which is not its final sum, but no read was invoked 5 s or more after \
              its last increment and the last heal"
         )),

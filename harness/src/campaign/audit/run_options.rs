@@ -16,9 +16,9 @@ use crate::spec::{
 pub(super) enum Sharing {
     /// Every run gets its value.
     Same,
-    /// Every run gets it, and the audit reports it as the deadline of this wait. A default that depends on the target is unknown
-    /// to clap, so it is given here.
-    Deadline(&'static str, Option<&'static str>),
+    /// Every run gets it, and the audit reports it as the deadline of this wait. Its default depends on the target and is
+    /// unknown to clap, so it is given here.
+    Deadline(&'static str, &'static str),
     /// Only the runs that start first get it, so that the audit waits once.
     First,
     /// It caps the whole audit, in this unit: every run gets a part, by its need.
@@ -40,10 +40,10 @@ const PASSED: &[(&str, Sharing)] = &[
     ("restore-tolerance", Sharing::Same),
     ("restore-transactions", Sharing::Same),
     ("timeout", Sharing::Same),
-    ("recovery", Sharing::Deadline("recovery", None)),
-    ("table-wait", Sharing::Deadline("a table", Some(TABLE_WAIT_DEFAULT))),
-    ("catch-up", Sharing::Deadline("a stream or global index", Some(CATCH_UP_DEFAULT))),
-    ("ttl-wait", Sharing::Deadline("an item to expire", Some(TTL_WAIT_DEFAULT))),
+    ("recovery", Sharing::Deadline("recovery", "60s, or three times `failover`; 10s for the bundled store")),
+    ("table-wait", Sharing::Deadline("a table", TABLE_WAIT_DEFAULT)),
+    ("catch-up", Sharing::Deadline("a stream or global index", CATCH_UP_DEFAULT)),
+    ("ttl-wait", Sharing::Deadline("an item to expire", TTL_WAIT_DEFAULT)),
     ("max-lag", Sharing::Same),
     ("max-requests", Sharing::Cap("requests")),
     ("max-write-units", Sharing::Cap("write units")),
@@ -84,10 +84,9 @@ impl RunOptions {
     /// A sentence for each wait that runs on these kinds of table have, with its deadline.
     pub(super) fn deadlines(&self, tables: &[TableKind]) -> impl Iterator<Item = String> {
         let waits = definitions().filter(|(name, ..)| tables.iter().any(|table| has_wait(*table, name)));
-        waits.filter_map(|(name, sharing, argument)| {
+        waits.filter_map(|(name, sharing, _)| {
             let Sharing::Deadline(wait, default) = sharing else { return None };
-            let given = self.get(name).and_then(Value::as_str);
-            let deadline = given.or(default).or_else(|| argument.get_default_values().first()?.to_str())?;
+            let deadline = self.get(name).and_then(Value::as_str).unwrap_or(default);
             Some(format!("waiting for {wait} comes on top, up to --{name}: {deadline}"))
         })
     }
@@ -179,7 +178,7 @@ mod tests {
         assert!(given.deadlines(&tables).any(|line| line.ends_with("--recovery: 45s")));
         let defaults: Vec<_> = RunOptions::default().deadlines(&tables).collect();
         assert!(
-            defaults[0].ends_with("--recovery: 10s") && defaults[2].ends_with("--catch-up: 2m, or --max-lag")
+            defaults[0].contains("--recovery: 60s") && defaults[2].ends_with("--catch-up: 2m, or --max-lag")
         );
     }
 }

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use anyhow::bail;
 use clap::Args;
+use growler_checker::convergence::write_order::settled::Deployment;
 use growler_nemesis::fault::properties::Property;
 use growler_workloads::descriptor::TableKind;
 use growler_workloads::workload::Mode;
@@ -91,6 +92,12 @@ impl Settings {
         let mut spec = TestSpec::of(&test)?;
         check(&options, &spec).usage()?;
         spec.fail_fast = true;
+        // Only a window's final reads allow for the endpoints that the watch avoids.
+        spec.has_checkpoints = false;
+        // A window's history lacks the clock faults of the windows before it.
+        if spec.deployment == Deployment::OneHost && Property::MovesClocks.holds_for_any(&spec.faults.kinds) {
+            spec.deployment = Deployment::SeveralHosts;
+        }
         Ok(Self { options, spec, total, fail_fast: test.fail_fast, json: test.json })
     }
 

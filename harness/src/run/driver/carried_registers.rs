@@ -14,7 +14,7 @@ use std::time::Duration;
 
 use growler_checker::history::{Event, EventType, Key};
 use growler_workloads::generator::{FinalReads, invocation};
-use growler_workloads::workload::{Context, Generator, Invocation, Next};
+use growler_workloads::workload::{Checkpoint, Context, Disturbance, Generator, Invocation, Next};
 use parking_lot::Mutex;
 use serde_json::Value;
 
@@ -207,6 +207,18 @@ impl Generator for Carrying {
 
     fn witness(&mut self) -> Option<growler_workloads::workload::Witness> {
         self.workload.witness()
+    }
+
+    fn follow(&mut self, disturbance: &Disturbance) {
+        self.workload.follow(disturbance);
+    }
+
+    fn begin_checkpoint(&mut self) {
+        self.workload.begin_checkpoint();
+    }
+
+    fn checkpoint(&mut self) -> Option<&mut dyn Checkpoint> {
+        self.workload.checkpoint()
     }
 
     fn outage_begins(&mut self) {

@@ -23,6 +23,7 @@ use growler_results::verdict::node_events::Round;
 use growler_workloads::dynamodb::{
     CapReached, Caps, Client, ClientFactory, CredentialCache, Failure, exchange, is_refusal,
 };
+use growler_workloads::generator::SETTLED_KEYS;
 use growler_workloads::generator::final_reads;
 use growler_workloads::generator::written_once::keys_written_once;
 use growler_workloads::probe::Canary;
@@ -296,6 +297,6 @@ fn expected_keys(spec: &TestSpec) -> u64 {
     let seconds = spec.load.time.as_secs_f64();
     let has_keys_written_once =
         Mode::of(&spec.promise) == Mode::Eventual && !terms(spec).rules.ordered_writes;
-    let once = if has_keys_written_once { keys_written_once(f64::INFINITY, seconds) } else { 0.0 };
-    spec.load.keys as u64 + once as u64
+    let set_aside = keys_written_once(f64::INFINITY, seconds) as u64 + SETTLED_KEYS;
+    spec.load.keys as u64 + if has_keys_written_once { set_aside } else { 0 }
 }

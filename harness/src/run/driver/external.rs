@@ -62,8 +62,10 @@ use crate::run::shape::shape;
 use crate::spec::UserClient;
 use crate::target::{Route, System};
 
-/// Starting a client, `set-up` and `tear-down` may each take this many times `--recovery`.
+/// Starting a client, `set-up` and `tear-down` may each take this many times `--recovery`, if the user set that.
 const PATIENCE: u32 = 3;
+/// Otherwise they may take this long, so that a client which cannot work is reported soon.
+const USUAL_PATIENCE: Duration = Duration::from_secs(30);
 /// The most client processes that are started in parallel.
 const AT_ONCE: usize = 8;
 /// The set-up gives up on a request after this many failures of the client itself, such as protocol violations.
@@ -109,7 +111,9 @@ impl External {
             nodes: endpoints.iter().map(|endpoint| (endpoint.name.clone(), client_url(endpoint))).collect(),
             backends: system.backends(),
             timeout: spec.load.timeout,
-            patience: spec.recovery.saturating_mul(PATIENCE).max(spec.load.timeout),
+            patience: (spec.options.recovery)
+                .map_or(USUAL_PATIENCE, |recovery| recovery.saturating_mul(PATIENCE))
+                .max(spec.load.timeout),
             logs: run.folder.path().join(log::DIRECTORY),
             clients: AtomicU64::new(0),
             troubles: Mutex::default(),

@@ -10,9 +10,8 @@ use std::time::{Duration, Instant};
 
 use growler_checker::evaluation::batches::growing::Growing;
 use growler_checker::finding::Finding;
-use growler_checker::history::Event;
 
-use super::Shared;
+use super::{Fed, Shared};
 
 /// The least time between two checks.
 const EVERY: Duration = Duration::from_millis(200);
@@ -30,14 +29,19 @@ pub(super) struct Found {
 /// events end, or `shared.stop` is set, before that. Sets `shared.is_full` if `history` left out events to save memory.
 pub(super) fn until_violation(
     mut history: Growing,
-    events: &Receiver<Event>,
+    events: &Receiver<Fed>,
     shared: &Shared,
 ) -> Option<Found> {
     let (mut index, mut time) = (0, 0);
     let mut due = Instant::now() + EVERY;
     while !shared.stop.load(Ordering::Relaxed) {
         match events.recv_timeout(due.saturating_duration_since(Instant::now())) {
-            Ok(event) => {
+            Ok(Fed::Checkpoint) => {
+                if let Some(finding) = history.violation_at_checkpoint() {
+                    return Some(Found { finding, index, time });
+                }
+            }
+            Ok(Fed::Event(event)) => {
                 (index, time) = (event.index, event.time);
                 history.push(event);
                 shared.is_full.store(history.has_missed(), Ordering::Relaxed);

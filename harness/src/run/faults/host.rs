@@ -34,6 +34,7 @@ pub(crate) struct Host {
     passed: usize,
     failovers: FailoverCount,
     min_failovers: u64,
+    has_checkpoints: bool,
     progress: Progress,
     fit: ClusterFit,
     maintenance: Arc<MaintenanceControl>,
@@ -65,6 +66,7 @@ impl Host {
             passed: 0,
             failovers: FailoverCount::since(Time::from_ns(nanoseconds(main_start))),
             min_failovers: run.spec.options.min_failovers.unwrap_or(0),
+            has_checkpoints: run.spec.has_checkpoints,
             progress: run.progress.clone(),
             fit: ClusterFit::new(&run.spec),
             maintenance: Arc::default(),
@@ -82,6 +84,11 @@ impl Host {
 
 impl ScenarioHost for Host {
     fn observe(&mut self) -> Vec<Observation> {
+        // This is read first, so that no scenario follows a checkpoint before its witnesses are forgotten.
+        let is_at_checkpoint = self.load.is_at_checkpoint();
+        if self.load.take_pause() {
+            self.bursts.witnesses.forget();
+        }
         self.bursts.witnesses.tick();
 
         let mut observations: Vec<_> = self.log.read(|events| {
@@ -97,6 +104,8 @@ impl ScenarioHost for Host {
         observations.push(Observation::CatchUpTime(*self.catch_up_time.lock()));
         observations.extend(self.maintenance.is_running().then_some(Observation::Maintaining));
         observations.push(Observation::Load(LoadState {
+            is_at_checkpoint,
+            paused: self.load.paused(),
             is_reading_witnesses: self.bursts.witnesses.is_reading(),
             is_ahead_of_rate: self.load.is_ahead_of_rate(),
             lacks_minimums: self.load.lacks_minimums(),
@@ -124,6 +133,12 @@ impl ScenarioHost for Host {
 
     fn maintain(&mut self) {
         self.maintenance.start_now();
+    }
+
+    fn checkpoint(&mut self) {
+        if self.has_checkpoints {
+            self.load.begin_checkpoint();
+        }
     }
 
     fn announce(&mut self, progress: ScenarioProgress) {

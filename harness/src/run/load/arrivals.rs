@@ -58,6 +58,11 @@ impl Arrivals {
         self.next = self.next.max(before);
     }
 
+    /// Continues at this time after a pause, in which nothing was due.
+    pub(super) fn resume(&mut self, now: Duration) {
+        self.next = self.next.max(now);
+    }
+
     /// Ends the arrivals. Later operations are sent as fast as possible.
     pub(crate) fn end(&mut self) {
         self.ended = true;

@@ -16,6 +16,12 @@ impl Rerouting {
         Self { remaining: (!lost.is_empty() && !remaining.is_empty()).then_some(remaining) }
     }
 
+    /// The indexes by which the generator knows those of these nodes that remain.
+    pub(crate) fn visible(&self, nodes: Vec<usize>) -> Vec<usize> {
+        let Some(remaining) = &self.remaining else { return nodes };
+        nodes.iter().filter_map(|node| remaining.iter().position(|other| other == node)).collect()
+    }
+
     /// Calls `generate` with a context that counts only the remaining nodes, and addresses its operation to one of them: the one
     /// that it chose, or else one by client number. If the rerouting is the default, returns the result of `generate` unchanged.
     pub(crate) fn next(&self, generate: impl FnOnce(&Context) -> Next, context: &Context) -> Next {

@@ -60,7 +60,7 @@ impl Load {
     }
 
     /// Whether the generator's choice of node is honoured, because every node serves reads.
-    fn has_choice(&self) -> bool {
+    pub(super) fn has_choice(&self) -> bool {
         self.route.is_owed_by_each_node(Service::StrongRead)
     }
 
@@ -87,16 +87,28 @@ impl Load {
         }
 
         if let Next::Op(op) = &mut next {
-            // A worker with sessions is not moved off a faulty node: borrowing clients would split its session and theirs.
-            op.node = Some(match (self.session_step, self.route.leader()) {
-                (Some(_), Some(leader)) if !source.is_ending => leader.current(),
-                (Some(_), None) if self.has_choice() => op.node.unwrap_or(home),
-                // Each link to a shared endpoint may reach another replica.
-                (_, None) if !self.has_choice() && source.is_ending => op.node.unwrap_or(home),
-                _ => self.node_for(source, op, context.client, home),
-            });
+            op.node = Some(self.destination(source, op, context.client, home, source.is_ending));
         }
         next
+    }
+
+    /// The node to which a worker sends an operation. `compares_nodes` is true for final reads and those of checkpoints.
+    pub(super) fn destination(
+        &self,
+        source: &Source,
+        op: &Invocation,
+        client: u64,
+        home: usize,
+        compares_nodes: bool,
+    ) -> usize {
+        // A worker with sessions is not moved off a faulty node: borrowing clients would split its session and theirs.
+        match (self.session_step, self.route.leader()) {
+            (Some(_), Some(leader)) if !compares_nodes => leader.current(),
+            (Some(_), None) if self.has_choice() => op.node.unwrap_or(home),
+            // Each link to a shared endpoint may reach another replica.
+            (_, None) if !self.has_choice() && compares_nodes => op.node.unwrap_or(home),
+            _ => self.node_for(source, op, client, home),
+        }
     }
 
     pub(super) fn node_for(&self, source: &Source, op: &Invocation, client: u64, home: usize) -> usize {

@@ -160,6 +160,14 @@ impl Witnesses {
         }
     }
 
+    /// Forgets all witnesses so far, so that none of them is read or deleted again.
+    pub(crate) fn forget(&self) {
+        let keys = &mut *self.keys.lock();
+        keys.written.clear();
+        keys.deleted.clear();
+        keys.unread.clear();
+    }
+
     pub(crate) fn is_reading(&self) -> bool {
         let keys = self.keys.lock();
         !keys.unread.is_empty() || keys.open_sweep_reads > 0

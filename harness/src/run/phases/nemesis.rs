@@ -5,7 +5,7 @@
 
 use std::ops::ControlFlow;
 use std::sync::Arc;
-use std::sync::atomic::AtomicUsize;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use growler_checker::history::{Event, EventType, Process};
@@ -23,6 +23,7 @@ use crate::run::control::Control;
 use crate::run::faults::host::Host;
 use crate::run::load::Load;
 use crate::run::load::minimums::Minimums;
+use crate::run::load::surge::Overtime;
 use crate::run::recording::marks::Marks;
 use crate::spec::Scenarios;
 use crate::target::OwnCluster;
@@ -61,10 +62,11 @@ impl Run {
 
     /// Lets the load run until `planned_end`. Without `--time`, it runs until the nemesis has finished and the minimums are met,
     /// or its longest allowed time is up. A workload of test cases runs until they are done. Returns `Break` if the run is cut
-    /// short, as by an interruption.
+    /// short, as by an interruption. The time for which checkpoints pause the load does not count.
     pub(super) async fn until_main_end(
         &mut self,
         planned_end: Duration,
+        overtime: Option<Overtime>,
         nemesis: &NemesisTask,
         scene: &Scene<'_>,
         load: &Load,
@@ -73,8 +75,24 @@ impl Run {
         if self.spec.ends_with_cases() {
             return self.until(Duration::MAX, scene, load, control).await;
         }
+        if let Some(mut overtime) = overtime {
+            loop {
+                let flow = self.until(self.clock.elapsed() + LOOK_EVERY, scene, load, control).await;
+                let served = load.counters.ok.load(Ordering::Relaxed);
+                if self.is_cut(flow, load) || !overtime.continues(self.clock.elapsed(), served) {
+                    return flow;
+                }
+            }
+        }
         let Some(longest) = self.spec.load.longest else {
-            return self.until(planned_end, scene, load, control).await;
+            loop {
+                // During a pause the end recedes as fast as the clock advances, so each step must take some time.
+                let end = planned_end + load.paused();
+                let flow = self.until(end.max(self.clock.elapsed() + LOOK_EVERY), scene, load, control).await;
+                if self.is_cut(flow, load) || end >= planned_end + load.paused() {
+                    return flow;
+                }
+            }
         };
         let latest = planned_end + longest - self.spec.load.time;
         // Scripted scenarios may end the phase before its planned end, unless the workload paces restores by that time.
@@ -87,15 +105,19 @@ impl Run {
         loop {
             let flow = self.until(self.clock.elapsed() + LOOK_EVERY, scene, load, control).await;
             let now = self.clock.elapsed();
-            let is_cut = flow.is_break() || self.test.timings.stopped_early.is_some() || load.is_exhausted();
             // The built-in scenarios themselves continue until the minimums are met, or cannot be.
             let is_decided = matches!(self.spec.faults.scenarios, Some(Scenarios::BuiltIn));
             let is_enough =
                 now >= earliest && nemesis.is_finished() && (is_decided || !load.lacks_minimums());
-            if is_cut || is_enough || now >= latest {
+            if self.is_cut(flow, load) || is_enough || now >= latest + load.paused() {
                 return flow;
             }
         }
+    }
+
+    /// Whether the load has ended before its time.
+    fn is_cut(&self, flow: ControlFlow<EndReason>, load: &Load) -> bool {
+        flow.is_break() || self.test.timings.stopped_early.is_some() || load.is_exhausted()
     }
 
     /// Why the load should end now, if continuing would test nothing more: a fault could not be healed, or, with `--fail-fast`
@@ -112,10 +134,10 @@ impl Run {
         (may_stop && self.node_log.read(stays_down)).then_some("the cluster missed two recoveries in a row")
     }
 
-    pub(super) fn new_nemesis(&self, plan: Plan, scene: &Scene<'_>) -> Nemesis {
-        let recorder = self.recorder.clone();
+    pub(super) fn new_nemesis(&self, plan: Plan, scene: &Scene<'_>, load: &Arc<Load>) -> Nemesis {
+        let load = Arc::clone(load);
         let sink = move |event: NemesisEvent| {
-            recorder.record(Event::new(Process::Nemesis, EventType::Info, event.f, event.value));
+            load.record_fault(Event::new(Process::Nemesis, EventType::Info, event.f, event.value));
         };
         let cluster = scene.driver.with_faults(scene.system.cluster());
         Nemesis::with_roster(

@@ -24,7 +24,7 @@ use crate::run::faults::host::Host;
 use crate::run::faults::maintenance::MaintenanceControl;
 use crate::run::load::burst::{self, Bursts};
 use crate::run::load::process_ids::Processes;
-use crate::run::load::surge::{self, Surges};
+use crate::run::load::surge::{self, Overtime, Surges};
 use crate::run::load::{Crowd, Load, Member, Purpose, followers, members, noise, readers, recording};
 use crate::run::recording::marks::Marks;
 use crate::run::{Run, faults};
@@ -59,6 +59,7 @@ pub(super) struct MainPlan {
     pub(super) start: Duration,
     /// The planned end. A run without `--time` may end at another time.
     pub(super) end: Duration,
+    pub(super) overtime: Option<Overtime>,
     pub(super) nemesis: Nemesis,
     /// What scenarios see of the run, if it has any.
     pub(super) host: Option<Host>,
@@ -93,9 +94,10 @@ impl Run {
             self.start_extra_clients(&load, scene, [start, end], readers, &mut workers, &mut background)?;
         // A late surge prolongs the load, so that the recovery from it can be measured.
         let end = surge::load_end(&self.spec, &plan, end);
+        let overtime = Overtime::new(&self.spec, &plan, end);
         let host = Host::of(self, &load, &bursts, &scene.probes.catch_up_time, start);
         let maintenance = host.as_ref().map(Host::maintenance).unwrap_or_default();
-        let nemesis = self.new_nemesis(plan, scene).observed_by(bursts).controlling(surges);
+        let nemesis = self.new_nemesis(plan, scene, &load).observed_by(bursts).controlling(surges);
         let in_force = nemesis.in_force();
 
         // Start the progress display and the recovery probes.
@@ -114,7 +116,7 @@ impl Run {
         background.spawn(following);
 
         let tasks = Tasks { recovery_probes, display, phase_end, marks, workers, background, load, control };
-        Ok((tasks, MainPlan { start, end, nemesis, host, next_index, maintenance }))
+        Ok((tasks, MainPlan { start, end, overtime, nemesis, host, next_index, maintenance }))
     }
 
     /// Prints which violations `--fail-fast` cannot detect. A watch prints that once, not in each window.
@@ -149,6 +151,9 @@ impl Run {
         );
         load.require(self.minimums(scene));
         load.confine(self.spec.target.regions());
+        if self.spec.load.caps != [None; 3] {
+            load.note_cap();
+        }
         if Durability::is_needed(self.spec.workload.model, &self.spec.promise) {
             load.repeat_stale_finals(&scene.before, Some(self.spec.recovery));
         } else if ReadMode::of(&self.spec.promise) == ReadMode::Strong && self.spec.custom_model().is_none() {

@@ -58,7 +58,7 @@ impl Session {
             tables: Tables::own(prefix),
             mode: Mode::Strong,
             terms: Terms::default(),
-            convergence: Duration::from_millis(if name == "stream" { 200 } else { 600_000 }),
+            convergence: Deadline::bound(Duration::from_millis(if name == "stream" { 200 } else { 600_000 })),
             distrusts_images: false,
             clocks_jump: true,
             catch_up: Deadline::bound(Duration::from_millis(if name == "stream" { 200 } else { 600_000 })),

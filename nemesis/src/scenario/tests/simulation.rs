@@ -40,6 +40,8 @@ pub(super) struct Simulation {
     pub(super) is_leaderless: bool,
     /// The sites that the nodes use, and when. A node uses those of one activity in this order.
     pub(super) sites: Vec<(Site, Activity)>,
+    /// How long a checkpoint pauses the load.
+    pub(super) repair: Duration,
 }
 
 #[derive(Debug, Default, PartialEq)]
@@ -55,6 +57,8 @@ pub(super) struct Outcome {
     pub(super) leaders: BTreeMap<u64, NodeName>,
     pub(super) sites: Vec<SiteTally>,
     pub(super) most_out: usize,
+    /// When each checkpoint began.
+    pub(super) checkpoints: Vec<Duration>,
     pub(super) end: Duration,
 }
 
@@ -118,6 +122,7 @@ impl Simulation {
             usurps: false,
             is_leaderless: false,
             sites: Vec::new(),
+            repair: Duration::ZERO,
         }
     }
 
@@ -157,10 +162,13 @@ impl Simulation {
                     unserving: Vec::new(),
                 });
             }
-            let lacks_minimums = cluster.now < self.minimums_met_at;
-            cluster
-                .observations
-                .push(Observation::Load(LoadState { lacks_minimums, ..LoadState::default() }));
+            let checkpoints = &cluster.outcome.checkpoints;
+            cluster.observations.push(Observation::Load(LoadState {
+                lacks_minimums: cluster.now < self.minimums_met_at,
+                is_at_checkpoint: checkpoints.last().is_some_and(|began| cluster.now < *began + self.repair),
+                paused: checkpoints.iter().map(|began| self.repair.min(cluster.now - *began)).sum(),
+                ..LoadState::default()
+            }));
 
             for observation in cluster.observations.drain(..) {
                 scheduler.observe(observation, cluster.now);
@@ -221,6 +229,7 @@ impl Simulation {
             }
             Command::Mix(mix) => cluster.has_only_writes = mix == LoadMix::OnlyWrites,
             Command::Maintain => cluster.is_maintained = true,
+            Command::Checkpoint => cluster.outcome.checkpoints.push(cluster.now),
             Command::Witness(_) | Command::Announce(_) => (),
         }
     }

@@ -80,7 +80,11 @@ pub(super) fn has_elements(contents: &Contents<'_>) -> bool {
 /// add and a final read. `None` unless the finding is about an element that is missing, or present after its removal.
 pub(super) fn element_reads<'h>(contents: &Contents<'h>, details: &Details) -> Option<ElementReads<'h>> {
     let Some(Expected::Elements(compared)) = &details.expected else { return None };
-    ElementReads::of(contents, &compared.subject, contents.operation(compared.read)?)
+    let read = contents.operation(compared.read)?;
+    let reads = ElementReads::of(contents, &compared.subject, read)?;
+    // Earlier reads may only have lagged, and a later fault may have caused the loss.
+    let may_lag = read.is_eventual() || read.is_replica_read() || read.is_marked_final();
+    Some(if may_lag { ElementReads { first_wrong: read, ..reads } } else { reads })
 }
 
 fn span(one: &Operation<'_>, other: &Operation<'_>) -> (u64, u64) {

@@ -88,11 +88,13 @@ fn nanoseconds(time: u64) -> f64 {
 }
 
 /// The figures of the requests that were sent in `period`, in ns, for each kind of operation and for all together. Throughput
-/// counts the served requests that ended in it. The scopes other than the whole period are present only if it has faults.
+/// counts the served requests that ended in it, without the time for which checkpoints paused the load.
+/// The scopes other than the whole period are present only if it has faults.
 pub(super) fn period(load: &Load<'_>, period: Range<u64>) -> Performance {
-    let duration_ns = period.end - period.start;
     let within = |&(from, to): &(u64, u64)| to.min(period.end).saturating_sub(from.max(period.start));
-    let faults_ns: u64 = load.fault_windows.iter().map(within).sum();
+    let paused_ns: u64 = load.pauses.iter().map(|&[from, to]| within(&(from, to))).sum();
+    let duration_ns = (period.end - period.start).saturating_sub(paused_ns);
+    let faults_ns = load.fault_windows.iter().map(within).sum::<u64>().min(duration_ns);
     let mut performance = Performance::default();
     (performance.open_loop, performance.duration_ns, performance.faults_ns) =
         (load.open_loop, duration_ns, faults_ns);

@@ -34,6 +34,8 @@ pub(super) struct Load<'a> {
     pub(super) period: Range<u64>,
     /// The fault windows with their recoveries, disjoint and in order.
     pub(super) fault_windows: Vec<(u64, u64)>,
+    /// The periods in which checkpoints paused the load.
+    pub(super) pauses: &'a [[u64; 2]],
     pub(super) recoveries: &'a [Recovery],
     pub(super) pacing: Option<&'a Pacing>,
     pub(super) open_loop: bool,
@@ -61,6 +63,7 @@ impl<'a> Load<'a> {
         Some(Self {
             adjust: None,
             fault_windows: test.map(windows).unwrap_or_default(),
+            pauses: test.map_or(&[], |test| &test.timings.pauses),
             recoveries: test.map_or(&[], |test| &test.timings.recoveries),
             pacing: test.and_then(|test| test.pacing.as_ref()),
             open_loop: sent.open_loop,

@@ -100,7 +100,7 @@ fn add_evidence(diagnostic: &mut Diagnostic, contents: &Contents<'_>, finding: &
         diagnostic.evidence = last_lines(contents, crash);
     }
 
-    // Without faults or changes, there is nothing to say about the moment.
+    // Without faults or changes, only the wait says anything about the moment.
     if contents.faults().next().is_some() || !situation.changes.is_empty() {
         let clauses = Some(situation.clauses()).filter(|clauses| !clauses.is_empty());
         diagnostic.notes.extend(clauses.map(|clauses| format!("context: {clauses}")));
@@ -108,6 +108,8 @@ fn add_evidence(diagnostic: &mut Diagnostic, contents: &Contents<'_>, finding: &
         diagnostic.notes.extend(times.map(|times| format!("times: {times}")));
         diagnostic.notes.extend(situation.undone(contents));
         diagnostic.follows_fault = situation.follows_fault();
+    } else {
+        diagnostic.notes.extend(situation.wait_clause());
     }
 }
 

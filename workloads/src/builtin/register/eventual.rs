@@ -4,16 +4,17 @@
 //! client's last key, so that it sees through another node what it wrote or read. Some writes carry a causal *context*, the
 //! clock of the client's last response for the key, and replace only those versions; the others are blind.
 //!
-//! If the store may order writes by any rule, some operations go to keys that are [written once](WrittenOnce).
+//! If the store may order writes by any rule, some operations go to keys that are [written once](WrittenOnce), and some to
+//! keys whose [value has settled](SettledKeys).
 
 use std::collections::BTreeMap;
-use std::time::Duration;
 
 use growler_checker::history::CausalContext;
 
 use crate::generator::prelude::*;
 use crate::generator::written_once::WrittenOnce;
-use crate::generator::{Ending, FinalReads, Hops, KeyPool, OpenWrites, ReplicaReads, Through, eventual_read};
+use crate::generator::{Checkpoints, Hops, KeyPool, SettledKeys, Through, eventual_read};
+use crate::workload::{Checkpoint, Disturbance};
 
 /// A mix of operations, in percent unless stated otherwise.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -53,30 +54,28 @@ pub(super) struct EventualGenerator {
     keys: KeyPool,
     /// None if real time orders the writes, so that every key can show a loss.
     once: Option<WrittenOnce>,
+    /// None in the same case, for hidden nodes, and if the store offers replica reads, whose versions order the writes.
+    settled: Option<SettledKeys>,
     hops: Hops,
     sessions: Sessions,
-    open: OpenWrites,
     written: i64,
-    ending: Option<Ending>,
-    through: Through,
-    convergence: Duration,
+    checkpoints: Checkpoints,
 }
 
 impl EventualGenerator {
     pub(super) fn new(shape: &Shape, mix: Mix, through: Through) -> Self {
         let life = shape.ops_per_key.min(mix.life);
+        let is_unordered = !shape.terms.rules.ordered_writes;
         Self {
             mix,
             rng: ChaCha8Rng::seed_from_u64(shape.seed),
             keys: KeyPool::new(&Shape { ops_per_key: life, ..shape.clone() }),
-            once: (!shape.terms.rules.ordered_writes).then(WrittenOnce::default),
+            once: is_unordered.then(WrittenOnce::default),
+            settled: SettledKeys::new(shape).filter(|_| is_unordered && through == Through::Reads),
             hops: Hops::new(mix.stays.0, mix.stays.1),
             sessions: Sessions::default(),
-            open: OpenWrites::default(),
             written: 0,
-            ending: None,
-            through,
-            convergence: shape.convergence,
+            checkpoints: Checkpoints::new(shape, through, false),
         }
     }
 
@@ -105,27 +104,30 @@ impl EventualGenerator {
     /// Sometimes a key that is written once, for a read. A client's first read after it wrote one is of that key.
     fn key_written_once(&mut self, client: u64) -> Option<Key> {
         let once = self.once.as_ref()?;
-        if let Some(own) = self.sessions.unread.remove(&client) {
-            return Some(own);
-        }
-        if !self.rng.random_ratio(READS_OF_WRITTEN_ONCE, 100) {
-            return None;
-        }
-        once.pick(&mut self.rng).cloned()
+        let key = self.sessions.unread.remove(&client).or_else(|| {
+            let is_due = self.rng.random_ratio(READS_OF_WRITTEN_ONCE, 100);
+            is_due.then(|| once.pick(&mut self.rng).cloned())?
+        });
+        key.filter(|key| !self.checkpoints.is_closed(key))
     }
 
-    /// The only write of a new key, if one is due.
-    fn write_once(&mut self, context: &Context) -> Option<Invocation> {
+    /// The only write of a new key, if one is due. It goes to an isolated node, or else to the client's `node`.
+    fn write_once(&mut self, context: &Context, node: usize) -> Option<Invocation> {
         let once = self.once.as_mut()?;
-        if !once.take_turn(context.time) {
-            return None;
-        }
+        let node =
+            once.take_isolated_turn(context.time).or_else(|| once.take_turn(context.time).then_some(node))?;
 
         let key = self.keys.set_aside();
         once.add(key.clone());
         self.sessions.unread.insert(context.client, key.clone());
         self.written += 1;
-        Some(invocation("write", json!(self.written)).on(key))
+        Some(Invocation { node: Some(node), ..invocation("write", json!(self.written)).on(key) })
+    }
+
+    /// An operation on a key whose value settles, if one is due. None during a checkpoint, which may be reading those keys.
+    fn on_settled_key(&mut self, context: &Context) -> Option<Invocation> {
+        let settled = self.settled.as_mut().filter(|_| self.checkpoints.current().is_none())?;
+        settled.next(context, &mut self.keys, &mut self.written, &self.checkpoints)
     }
 
     fn write(&mut self, client: u64, key: &Key) -> Invocation {
@@ -143,12 +145,12 @@ impl EventualGenerator {
 
 impl Generator for EventualGenerator {
     fn next(&mut self, context: &Context) -> Next {
-        if let Some(ending) = &mut self.ending {
-            return ending.next(context);
+        if let Some(next) = self.checkpoints.final_read(context) {
+            return next;
         }
         let node = self.hops.node(context, &mut self.rng);
-        if let Some(write) = self.write_once(context) {
-            return Next::Op(Invocation { node: Some(node), ..write });
+        if let Some(op) = self.write_once(context, node).or_else(|| self.on_settled_key(context)) {
+            return Next::Op(op);
         }
 
         let reads = self.happens(self.mix.reads);
@@ -172,11 +174,24 @@ impl Generator for EventualGenerator {
 
     fn update(&mut self, event: &Event) {
         self.keys.update(event);
-        self.open.update(event);
-        if let Some(ending) = &mut self.ending {
-            return ending.update(event);
-        }
+        self.checkpoints.update(event);
+        self.settled.iter_mut().for_each(|settled| settled.update(event, &mut self.checkpoints));
         self.sessions.update(event, &self.keys);
+    }
+
+    fn follow(&mut self, disturbance: &Disturbance) {
+        self.once.iter_mut().for_each(|once| once.follow(&disturbance.isolated));
+        self.settled.iter_mut().for_each(|settled| settled.follow(disturbance));
+    }
+
+    fn begin_checkpoint(&mut self) {
+        if self.checkpoints.begin() {
+            self.keys.retire_all();
+        }
+    }
+
+    fn checkpoint(&mut self) -> Option<&mut dyn Checkpoint> {
+        self.checkpoints.current()
     }
 
     fn witness(&mut self) -> Option<Witness> {
@@ -188,12 +203,7 @@ impl Generator for EventualGenerator {
     }
 
     fn finish(&mut self) {
-        if self.ending.is_none() {
-            let reads: Vec<_> = self.keys.used().iter().map(eventual_read).collect();
-            let replicas = ReplicaReads::new(reads.clone(), self.through, self.convergence);
-            let replicas = replicas.after(self.open.sessions());
-            self.ending = Some(Ending::new(Some(replicas), FinalReads::new(reads)));
-        }
+        self.checkpoints.finish(self.keys.used());
     }
 }
 

@@ -272,7 +272,7 @@ pub fn shape(mode: Mode, keys: usize) -> Shape {
         tables: Tables::own("run1-"),
         mode,
         terms: Terms::default(),
-        convergence: Duration::from_secs(10),
+        convergence: Deadline::bound(Duration::from_secs(10)),
         distrusts_images: false,
         clocks_jump: false,
         catch_up: Deadline::bound(Duration::from_secs(10)),

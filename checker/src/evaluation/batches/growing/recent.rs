@@ -4,13 +4,15 @@
 //! Workloads retire their keys, so few groups have new events, and a long run need not remember most of them. Those that
 //! have been idle for longest are forgotten first.
 
+use std::collections::BTreeSet;
+
 use rustc_hash::{FxHashMap, FxHashSet};
 
 use crate::collections::index_sort::IndexSort;
 use crate::evaluation::batches::divisibility::has_separate_keys;
 use crate::history::binary::footprint;
 use crate::history::key_groups::{KeyGroups, connected_keys, first_key};
-use crate::history::{Event, EventType, Operation, Process};
+use crate::history::{Event, EventType, Key, Operation, Process};
 
 /// The hash of a key. A group is identified by the hash of one of its keys.
 type Hash = u32;
@@ -81,6 +83,12 @@ impl Recent {
         let mut events: Vec<Event> = wanted.flat_map(|(_, events)| events).cloned().collect();
         events.index_sort_by_key(|event| event.index);
         events
+    }
+
+    /// Copies of the events of these keys, in no particular order. Forgotten keys are left out.
+    pub(super) fn of_keys(&self, keys: &BTreeSet<Key>) -> Vec<Event> {
+        let is_wanted = |event: &&Event| event.key.as_ref().is_some_and(|key| keys.contains(key));
+        self.events.values().flatten().filter(is_wanted).cloned().collect()
     }
 
     /// Records an invocation as open, joins the groups of its keys, and returns its first key. If one of those groups was

@@ -6,6 +6,7 @@
 
 use super::phrases::Phrases;
 use super::{Basis, CausalLink, CausalStep, EventualFacts as Rule, SetState, State, Timestamp};
+use crate::finding::op::Op;
 use crate::finding::wording::{seconds, shown};
 
 const MUST_CONVERGE: &str = "Once writes have stopped and faults are healed, all replicas must agree.";
@@ -35,6 +36,16 @@ impl Phrases<'_, '_, '_> {
                 let (first, second, missed) = (read(first), read(second), self.missed(rule));
                 format!("two final reads disagree: {first}, but {second}. {missed}{MUST_CONVERGE}")
             }
+            Rule::LostWrite {
+                write: State { op: later, .. },
+                observed,
+                predecessor: Some(write),
+                settled: Some(settled),
+                ..
+            }
+            | Rule::Resurrected {
+                delete: later, observed, write: Some(write), settled: Some(settled), ..
+            } => self.about_settled_value([*write, *settled, *later], observed),
             Rule::LostWrite { write, observed, predecessor: Some(predecessor), .. } => format!(
                 "{}, but the last final reads do not reflect that: {}. Earlier, {}. The session guarantees put the later \
                  write after that one, so it is lost.",
@@ -86,6 +97,17 @@ impl Phrases<'_, '_, '_> {
             }
             _ => unreachable!("`explain` passes no other rule"),
         }
+    }
+
+    fn about_settled_value(&self, [write, settled, later]: [Op; 3], observed: &State) -> String {
+        format!(
+            "{}, and every node had returned that value when {}. Later, {}. Yet every final read shows the old value: {}. \
+             Every kind of clock orders a write after a value that has settled.",
+            self.clause(write),
+            self.clause(settled),
+            self.clause(later),
+            self.state(observed)
+        )
     }
 
     /// A sentence that names the write that only one of two disagreeing final reads reflects, and a space. Empty if unknown.

@@ -85,7 +85,7 @@ fn shape() -> Shape {
         tables: Tables::own(""),
         mode: workload::Mode::Strong,
         terms: Default::default(),
-        convergence: Duration::ZERO,
+        convergence: Deadline::bound(Duration::ZERO),
         distrusts_images: false,
         clocks_jump: false,
         catch_up: Deadline::bound(Duration::ZERO),

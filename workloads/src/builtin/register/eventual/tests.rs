@@ -4,6 +4,7 @@ use super::*;
 use crate::workload::{Mode, Popularity};
 use growler_checker::history::{Number, Process, REPLICA_READ};
 use std::collections::{BTreeSet, HashSet};
+use std::time::Duration;
 
 fn shape() -> Shape {
     let base = crate::registry::tests::shape();
