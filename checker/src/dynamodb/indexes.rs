@@ -223,7 +223,7 @@ fn check_convergence<'h>(history: &History<'h>, table: &Table<'h>, findings: &mu
         let due = reads.iter().copied().filter(|read| !read.is_eventual());
         let mut is_decided = false;
         for read in due.filter(is_successful).filter_map(IndexRead::new) {
-            is_decided = true;
+            is_decided |= read.operation.call > quiet;
             let differences = table.compare(&read, Requirement::Observed);
             skipping.extend(Skip::of(&read, &differences));
             for (key, found) in differences {

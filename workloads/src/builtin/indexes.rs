@@ -2,7 +2,9 @@
 //!
 //! A read of an index is one operation, whose result lists its pages.
 
+mod checkpoints;
 mod generator;
+mod retired_items;
 
 use futures_util::future::join_all;
 use growler_checker::convergence::staleness::Staleness;

@@ -1,5 +1,5 @@
 //! Mixes index reads into the load on the table. At the end it reads the table, and then each global index until that matches
-//! or its time is up.
+//! or its time is up. During the load, it spares [retired items](super::retired_items), and has [checkpoints](super::checkpoints).
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -9,12 +9,14 @@ use growler_checker::dynamodb::indexes::backfill::REJECTED;
 use growler_checker::dynamodb::item::index_key;
 use growler_checker::history::{Consistency, INDEX_READ, INDEX_STATUS};
 
+use super::checkpoints::IndexCheckpoints;
+use super::retired_items::entries;
 use super::{ADDED, GLOBAL, LOCAL, MIX};
 use crate::builtin::items::Mix;
 use crate::generator::prelude::*;
 use crate::generator::{CatchUp, Turn};
 use crate::set_up::features::{Feature, Features};
-use crate::workload::Deadline;
+use crate::workload::{Checkpoint, Deadline};
 
 /// When the second global index is added, from the start of the load.
 const ADD_AFTER: Duration = Duration::from_secs(3);
@@ -51,6 +53,7 @@ pub(super) struct IndexGenerator {
     epochs: usize,
     /// The global indexes that can be read, each with the wait for its convergence.
     globals: Vec<(&'static str, CatchUp)>,
+    checkpoints: IndexCheckpoints,
     backfill: Backfill,
     /// The rejections of UpdateTable.
     rejections: u32,
@@ -78,8 +81,13 @@ impl IndexGenerator {
     ) -> Self {
         let has_global = features.has(Feature::GlobalIndex);
         let adds_index = has_global && features.has(Feature::AddedIndex);
+        let mut checkpoints = IndexCheckpoints::new(deadline.wait);
+        if has_global {
+            checkpoints.items.add_index(GLOBAL.name, Duration::ZERO);
+        }
         Self {
             table,
+            checkpoints,
             rng: ChaCha8Rng::seed_from_u64(!shape.seed),
             has_local: features.has(Feature::LocalIndex),
             epoch: 0,
@@ -121,6 +129,17 @@ impl IndexGenerator {
         }
     }
 
+    /// The table's next operation. A write of a retired item goes to another.
+    fn on_table(&mut self, context: &Context) -> Next {
+        let mut next = self.table.next(context);
+        if let Next::Op(op) = &mut next
+            && let Some(key) = op.key.take_if(|_| op.f == "write")
+        {
+            op.key = Some(self.checkpoints.items.writable(key, self.epoch, context.time, &mut self.rng));
+        }
+        next
+    }
+
     fn await_convergence(&mut self, context: &Context) -> Next {
         let mut next = Next::Done;
         for (index, catch_up) in &mut self.globals {
@@ -146,7 +165,10 @@ impl IndexGenerator {
     fn update_backfill(&mut self, event: &Event) {
         let status = event.value.as_str().unwrap_or_default();
         let is_active = status.eq_ignore_ascii_case("ACTIVE");
-        self.globals.extend(is_active.then(|| (ADDED.name, CatchUp::new(self.deadline.wait, false))));
+        if is_active {
+            self.globals.push((ADDED.name, CatchUp::new(self.deadline.wait, false)));
+            self.checkpoints.items.add_index(ADDED.name, Duration::from_nanos(event.time));
+        }
         // A rejection may pass, or only mean that the index exists. So the requests go on, but less often.
         self.rejections += u32::from(event.value.get(REJECTED).is_some());
         let due = Duration::from_nanos(event.time) + STATUS_EVERY * self.rejections.max(1);
@@ -160,8 +182,7 @@ impl IndexGenerator {
             return catch_up.begin(event.process);
         }
         catch_up.stop_if_capped(event);
-        let entries = event.value.as_array().into_iter().flatten().filter_map(Value::as_array).flatten();
-        let mut entries: Vec<_> = entries.map(|entry| (entry[0].as_str(), entry[1].as_i64())).collect();
+        let mut entries: Vec<_> = entries(&event.value).collect();
         entries.sort_unstable();
         let expected = self.expected.iter().map(|(key, value)| (Some(key.as_str()), Some(*value)));
         catch_up.end(event.process, event.kind == EventType::Ok && expected.eq(entries));
@@ -171,7 +192,7 @@ impl IndexGenerator {
 impl Generator for IndexGenerator {
     fn next(&mut self, context: &Context) -> Next {
         match self.phase {
-            Phase::Load => self.operation(context.time).map_or_else(|| self.table.next(context), Next::Op),
+            Phase::Load => self.operation(context.time).map_or_else(|| self.on_table(context), Next::Op),
             Phase::Draining if self.open > 0 => Next::Wait(IDLE),
             Phase::Draining | Phase::FinalReads => {
                 self.phase = Phase::FinalReads;
@@ -187,6 +208,9 @@ impl Generator for IndexGenerator {
         let is_invocation = event.kind == EventType::Invoke;
         self.open = if is_invocation { self.open + 1 } else { self.open.saturating_sub(1) };
         let is_final = self.phase == Phase::FinalReads;
+        if self.phase == Phase::Load {
+            self.checkpoints.items.update(event);
+        }
         if is_invocation && event.f == "write" {
             self.follow_epoch(event);
         }
@@ -207,6 +231,17 @@ impl Generator for IndexGenerator {
         }
     }
 
+    /// Without a bound on the lag, a checkpoint could prove nothing.
+    fn begin_checkpoint(&mut self) {
+        if self.deadline.is_bound {
+            self.checkpoints.begin();
+        }
+    }
+
+    fn checkpoint(&mut self) -> Option<&mut dyn Checkpoint> {
+        self.checkpoints.current().filter(|_| self.phase == Phase::Load)
+    }
+
     fn blind_spots(&self) -> Vec<String> {
         self.table.blind_spots()
     }
@@ -220,55 +255,4 @@ impl Generator for IndexGenerator {
 }
 
 #[cfg(test)]
-mod tests {
-    use growler_checker::history::Process;
-
-    use super::*;
-    use crate::registry::tests::shape;
-
-    /// The seconds at which the global index is read at the end, and whether as eventual, if it shows this value.
-    fn final_index_reads(shown: i64, deadline: Deadline) -> Vec<(u64, bool)> {
-        let shape = Shape { catch_up: deadline, ..shape() };
-        let mut generator = crate::create("index", &shape).unwrap().generator(&shape);
-        generator.finish();
-        let (mut reads, mut second) = (Vec::new(), 0);
-        while let Next::Op(first) =
-            generator.next(&Context { time: Duration::from_secs(second), client: 0, nodes: 1 })
-        {
-            for op in std::iter::once(&first).chain(&first.with) {
-                let mut value = if op.key == Some("g0/00".into()) { json!(7) } else { Value::Null };
-                if op.f == INDEX_READ {
-                    reads.push((second, op.consistency.is_some()));
-                    (second, value) = (second + 5, json!([[["g0/00", shown]]]));
-                }
-                for kind in [EventType::Invoke, EventType::Ok] {
-                    let event = Event::new(Process::Client(0), kind, op.f.clone(), value.clone());
-                    generator.update(&Event { key: op.key.clone(), via: op.via.clone(), ..event });
-                }
-            }
-        }
-        reads
-    }
-
-    #[test]
-    fn an_index_is_added_to_a_remote_table_only_in_a_long_run() {
-        for (is_remote, minutes, expected) in [(false, 1, true), (true, 19, false), (true, 20, true)] {
-            let duration = Duration::from_secs(60 * minutes);
-            let shape = Shape { is_remote, duration, ..shape() };
-            let mut generator = crate::create("index", &shape).unwrap().generator(&shape);
-            let is_added = (0..10).any(|second| {
-                let context = Context { time: Duration::from_secs(second), client: 0, nodes: 1 };
-                matches!(generator.next(&context), Next::Op(op) if op.f == INDEX_STATUS)
-            });
-            assert_eq!(is_added, expected, "{is_remote} {minutes}");
-        }
-    }
-
-    #[test]
-    fn a_global_index_is_read_until_it_matches_the_table_or_the_deadline_passes() {
-        let wait = Duration::from_secs(10);
-        assert_eq!(final_index_reads(7, Deadline::bound(wait)), [(0, true)]);
-        assert_eq!(final_index_reads(6, Deadline::bound(wait)), [(0, true), (5, true), (10, false)]);
-        assert_eq!(final_index_reads(6, Deadline::unbounded(wait)), [(0, true), (5, true), (10, true)]);
-    }
-}
+mod tests;

@@ -205,7 +205,7 @@ impl Mix {
         cold_writes: 0.0,
     };
 
-    pub(super) fn key(group: usize, item: usize) -> Key {
+    pub(crate) fn key(group: usize, item: usize) -> Key {
         Key::from(format!("g{group}/{item:02}"))
     }
 
@@ -219,7 +219,7 @@ impl Mix {
     }
 
     /// The items of these groups, in order.
-    pub(super) fn keys(&self, groups: Range<usize>) -> impl Iterator<Item = Key> {
+    pub(crate) fn keys(&self, groups: Range<usize>) -> impl Iterator<Item = Key> {
         let items = self.items;
         groups.flat_map(move |group| (0..items).map(move |item| Self::key(group, item)))
     }
