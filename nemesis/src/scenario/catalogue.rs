@@ -61,6 +61,8 @@ enum Group {
     Main,
     /// A brief run leaves it out.
     Further,
+    /// As `Further`, but early without a single leader: there an isolated node acknowledges writes that only it holds.
+    Isolation,
     /// This group and the next two are meant for stores without a single leader.
     Skew,
     Absence,
@@ -195,7 +197,7 @@ pub const SCENARIOS: &[BuiltInScenario] = &[
     BuiltInScenario {
         name: "deposed-leader-leads",
         about: "lets an isolated leader gather writes, sometimes restarts it, and makes it lead again after the heal",
-        group: Group::Further,
+        group: Group::Isolation,
         needs_failover: true,
         fewest_nodes: 3,
         unavailable: |nodes, counts_isolated| if counts_isolated { 2 * minority(nodes) } else { 0 },
@@ -399,21 +401,21 @@ impl BuiltInScenario {
     /// Whether a run to which it applies should have scenarios. The others only add to such a run.
     #[must_use]
     pub fn is_basic(&self) -> bool {
-        matches!(self.group, Group::Main | Group::Further)
+        matches!(self.group, Group::Main | Group::Further | Group::Isolation)
     }
 
     pub(super) fn demand(&self, topology: Option<Topology>, is_brief: bool) -> Demand {
         let has_leader = may_have_one_leader(topology);
         let (needed, cost) = match (self.group, has_leader) {
             (Group::Opening, _) => (1, 2),
-            (Group::Main | Group::Further, true) => (2, 2),
+            (Group::Main | Group::Further | Group::Isolation, true) => (2, 2),
             (Group::Main | Group::Further, false) => (if is_brief { 1 } else { 2 }, 2),
             (_, true) if is_brief => (0, 3),
             // Only after the first scenario, which shows the topology.
             (Group::Skew, true) if topology.is_some() => (1, 1),
             // After the second round of the others, which find more on such a cluster.
             (_, true) => (1, 5),
-            (Group::Skew | Group::Absence, false) => (2, 1),
+            (Group::Isolation | Group::Skew | Group::Absence, false) => (2, 1),
             (Group::Timing, false) => (if is_brief { 1 } else { 2 }, 2),
         };
         Demand { needed, cost }
@@ -423,7 +425,7 @@ impl BuiltInScenario {
     #[must_use]
     pub fn obstacle(&self, settings: &ScenarioSettings) -> Option<Obstacle> {
         let request = &settings.request;
-        if settings.is_brief && self.group == Group::Further {
+        if settings.is_brief && matches!(self.group, Group::Further | Group::Isolation) {
             return Some(Obstacle::BriefRun);
         }
         if settings.is_external && !self.is_basic() {
