@@ -6,6 +6,7 @@
 use std::collections::BTreeSet;
 use std::hash::{DefaultHasher, Hash, Hasher};
 
+use growler_checker::anomaly::DIVERGED;
 use growler_checker::history::{Operation, Outcome};
 use growler_checker::verdict::collector::KEPT as FINDINGS_KEPT;
 use growler_plan::{FaultEntry, TOLD};
@@ -85,7 +86,9 @@ fn wrong_responses(contents: &Contents<'_>) -> BTreeSet<u64> {
 
     let mut indexes = BTreeSet::new();
     for finding in &results.findings {
-        if !results.standing(finding).is_accepted() {
+        // If the final reads agree, all are equally wrong, and the finding cites an arbitrary one.
+        let is_arbitrary = finding.waited_ns.is_some() && finding.name() != DIVERGED;
+        if !is_arbitrary && !results.standing(finding).is_accepted() {
             let details = contents.details(finding, false);
             indexes.extend(details.wrong.into_iter().chain(details.unlisted));
         }

@@ -9,7 +9,7 @@
 //!   clock after a delete, so if the key may have been deleted, a write counts as missing only if another replica has it.
 //! - If versions are numbers, a replica has received all writes up to its number.
 //! - An added element is missing from the replicas whose lists lack it, unless it may have been removed.
-//! - Other writes are not compared.
+//! - Other writes are not compared, but one that the finding proves lost is missing from every replica.
 
 use std::cmp::{Ordering, Reverse};
 use std::collections::{BTreeMap, HashSet};
@@ -22,6 +22,7 @@ use crate::collections::collect_tree::CollectTree;
 use crate::collections::index_sort::IndexSort;
 use crate::finding::Facts;
 use crate::finding::details::{Details, Replicas, ReplicatedWrite, WriteStatus};
+use crate::finding::facts::eventual::EventualFacts;
 use crate::history::{Event, Operation, Outcome, Version};
 
 /// The error of a node that is not a replica of the key.
@@ -51,13 +52,21 @@ pub(super) fn compare(case: FindingInHistory<'_, '_>) -> Option<Replicas> {
         possible.iter().filter(|op| op.f() == "remove").map(|op| op.argument()).collect();
     let replicas: Vec<_> = reads.iter().map(Replica::of).collect();
 
+    let lost = match case.facts {
+        Facts::Eventual(EventualFacts::LostWrite { write, .. }) => write.op.index(),
+        Facts::Eventual(EventualFacts::Resurrected { delete, settled: Some(_), .. }) => delete.index(),
+        _ => None,
+    };
+
     let mut found = Vec::new();
     for write in possible.iter().filter(|op| op.outcome() == Outcome::Ok) {
+        let proved = (lost == Some(write.index)).then_some(WriteStatus::Absent);
         let statuses: Vec<_> =
-            replicas.iter().map(|replica| replica.as_ref()?.status(write, &removed)).collect();
+            replicas.iter().map(|replica| replica.as_ref()?.status(write, &removed).or(proved)).collect();
         let is_visible = statuses.contains(&Some(WriteStatus::Visible));
         let is_remembered = !may_forget || is_visible || statuses.contains(&Some(WriteStatus::Superseded));
-        let is_proof = case.anomaly.ops.contains(&write.index);
+        let is_proof = case.anomaly.ops.contains(&write.index)
+            && (lost.is_none() || statuses.iter().any(Option::is_some));
         if is_proof || (is_remembered && statuses.contains(&Some(WriteStatus::Absent))) {
             found.push(((is_proof, is_visible), ReplicatedWrite { op: write.index, statuses }));
         }

@@ -157,6 +157,7 @@ pub(super) fn deletes(stats: &Stats<'_>) -> Block {
     }
     let fields = [
         ("deletes", "deletes acknowledged", false),
+        ("keys_ordered", "keys on which an undone delete could be proved", false),
         ("resurrected", "items that reappeared after a delete had superseded them", true),
         ("stale_reads", "stale reads that had not seen the delete yet", false),
         ("reinserted", "reads of an item rewritten after the delete", false),
@@ -164,7 +165,10 @@ pub(super) fn deletes(stats: &Stats<'_>) -> Block {
         ("lww_losses", "of these, of a write that won by its timestamp", false),
         ("indeterminate", "reads of an indeterminate write", false),
     ];
-    Block { title: "Deletes", tables: counted(stats, &fields), ..Block::default() }
+    // Reads are classified only by their versions, so zeros would be untrue for a store that has none.
+    let is_classified = fields[3..].iter().any(|(field, ..)| stats.number(field).unwrap_or(0) > 0);
+    let fields = if is_classified { &fields[..] } else { &fields[..3] };
+    Block { title: "Deletes", tables: counted(stats, fields), ..Block::default() }
 }
 
 pub(super) fn siblings(stats: &Stats<'_>) -> Block {
