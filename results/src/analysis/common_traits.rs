@@ -6,7 +6,6 @@
 use std::collections::BTreeSet;
 use std::hash::{DefaultHasher, Hash, Hasher};
 
-use growler_checker::anomaly::DIVERGED;
 use growler_checker::history::{Operation, Outcome};
 use growler_checker::verdict::collector::KEPT as FINDINGS_KEPT;
 use growler_plan::{FaultEntry, TOLD};
@@ -86,9 +85,8 @@ fn wrong_responses(contents: &Contents<'_>) -> BTreeSet<u64> {
 
     let mut indexes = BTreeSet::new();
     for finding in &results.findings {
-        // If the final reads agree, all are equally wrong, and the finding cites an arbitrary one.
-        let is_arbitrary = finding.waited_ns.is_some() && finding.name() != DIVERGED;
-        if !is_arbitrary && !results.standing(finding).is_accepted() {
+        // A finding cites one of its key's final reads, which need not be the only wrong one, or in the minority.
+        if finding.waited_ns.is_none() && !results.standing(finding).is_accepted() {
             let details = contents.details(finding, false);
             indexes.extend(details.wrong.into_iter().chain(details.unlisted));
         }
