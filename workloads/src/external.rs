@@ -139,7 +139,8 @@ impl ExternalWorkload {
     /// The call that carries out `op`. None if the protocol cannot express it.
     #[must_use]
     pub fn call(&self, op: &Invocation) -> Option<Call> {
-        let is_final = matches!(self.object, Object::Log | Object::Queue) && op.via.as_deref() == Some(FINAL);
+        // The mark of a checkpoint's final read is only for the checks.
+        let is_final = op.f != "read" && op.via.as_deref() == Some(FINAL);
         let call = |f, returns| {
             Call::new(f, op.key.as_ref().map(ToString::to_string), op.value.clone(), returns).marked(is_final)
         };
