@@ -14,7 +14,7 @@ use serde_json::Value;
 fn test(server: &Hostile, out: &Path, more: &[&str]) -> TestRun {
     let time = if more.contains(&"--fail-fast") { "120s" } else { "3s" };
     let options = "--seed 1 --recovery 2s --concurrency 8 --keys 8 --min-ok 50";
-    TestRun::new(out).endpoint(server.url()).option("--time", time).options(options).args(more)
+    TestRun::new(out).endpoint(server.url()).options(options).args(more).or_default("--time", time)
 }
 
 /// The exit code and the results of a run against a server with this habit.
@@ -163,9 +163,10 @@ fn a_server_that_shows_the_first_value_for_ever_is_found() {
     must_find(Habit::ShowsTheFirst, &[], &["stale-read", "lost-write", "resurrected"]);
     must_end(Habit::ShowsTheFirst, false, &[EVENTUAL, &["--ordered-writes"]].concat(), &[1], "lost-write");
 
-    // That the first write wins is one of the orders that eventual consistency allows.
-    let (code, results) = outcome(Habit::ShowsTheFirst, false, EVENTUAL);
-    assert_eq!(code, 0, "{results:#}");
+    // Without that option, only a value that had settled must give way.
+    let (code, results) = outcome(Habit::ShowsTheFirst, false, &[EVENTUAL, &["--time", "8s"]].concat());
+    assert_eq!(code, 1, "{results:#}");
+    assert!(results["reasons"].to_string().contains("every node had returned that value"), "{results:#}");
     assert!(results["notes"].to_string().contains("to fail on these, pass --ordered-writes"), "{results:#}");
 }
 
