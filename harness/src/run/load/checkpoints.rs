@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use growler_checker::convergence::faults::faults;
+use growler_checker::convergence::faults::{Fault, faults};
 use growler_checker::history::{Event, FINAL};
 use growler_nemesis::fault::outage::Outage;
 use growler_workloads::workload::{Disturbance, Next};
@@ -79,7 +79,7 @@ impl Load {
         checkpoints.faults.push(event);
         let active: Vec<_> =
             faults(&checkpoints.faults).into_iter().filter(|fault| fault.healed.is_none()).collect();
-        checkpoints.is_skewed = active.iter().any(|fault| fault.moves_clocks());
+        checkpoints.is_skewed = active.iter().any(Fault::moves_clocks);
         if active.is_empty() {
             checkpoints.faults.clear();
         } else if let Some(checkpoint) = source.generator.checkpoint() {

@@ -18,11 +18,13 @@ use crate::generator::prelude::*;
 const TURN: Duration = Duration::from_secs(1);
 const REST: Duration = Duration::from_secs(2);
 
+/// A value that an item may have, and when its write was acknowledged, unless that is indeterminate.
+type PossibleValue = (Option<i64>, Option<Duration>);
+
 #[derive(Default)]
 pub(super) struct RetiredItems {
     indexes: Vec<&'static str>,
-    /// The values that each item may have, with the time of their acknowledgement. None for an indeterminate write.
-    values: HashMap<Key, Vec<(Option<i64>, Option<Duration>)>>,
+    values: HashMap<Key, Vec<PossibleValue>>,
     /// The open writes, with their items, and the open reads of a whole index. Each has its start.
     open: BTreeMap<Process, (Option<Key>, Duration)>,
     last_write: Duration,

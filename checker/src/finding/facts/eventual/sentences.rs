@@ -6,7 +6,6 @@
 
 use super::phrases::Phrases;
 use super::{Basis, CausalLink, CausalStep, EventualFacts as Rule, SetState, State, Timestamp};
-use crate::finding::op::Op;
 use crate::finding::wording::{seconds, shown};
 
 const MUST_CONVERGE: &str = "Once writes have stopped and faults are healed, all replicas must agree.";
@@ -36,16 +35,7 @@ impl Phrases<'_, '_, '_> {
                 let (first, second, missed) = (read(first), read(second), self.missed(rule));
                 format!("two final reads disagree: {first}, but {second}. {missed}{MUST_CONVERGE}")
             }
-            Rule::LostWrite {
-                write: State { op: later, .. },
-                observed,
-                predecessor: Some(write),
-                settled: Some(settled),
-                ..
-            }
-            | Rule::Resurrected {
-                delete: later, observed, write: Some(write), settled: Some(settled), ..
-            } => self.about_settled_value([*write, *settled, *later], observed),
+            _ if let Some(sentence) = self.about_settled_value(rule) => sentence,
             Rule::LostWrite { write, observed, predecessor: Some(predecessor), .. } => format!(
                 "{}, but the last final reads do not reflect that: {}. Earlier, {}. The session guarantees put the later \
                  write after that one, so it is lost.",
@@ -99,15 +89,30 @@ impl Phrases<'_, '_, '_> {
         }
     }
 
-    fn about_settled_value(&self, [write, settled, later]: [Op; 3], observed: &State) -> String {
-        format!(
+    /// `None` unless the proof rests on a value that had settled.
+    fn about_settled_value(&self, rule: &Rule) -> Option<String> {
+        let (Rule::LostWrite {
+            write: State { op: later, .. },
+            observed,
+            predecessor: Some(write),
+            settled: Some(settled),
+            ..
+        }
+        | Rule::Resurrected {
+            delete: later, observed, write: Some(write), settled: Some(settled), ..
+        }) = rule
+        else {
+            return None;
+        };
+        let [write, settled, later] = [*write, *settled, *later];
+        Some(format!(
             "{}, and every node had returned that value when {}. Later, {}. Yet every final read shows the old value: {}. \
              Every kind of clock orders a write after a value that has settled.",
             self.clause(write),
             self.clause(settled),
             self.clause(later),
             self.state(observed)
-        )
+        ))
     }
 
     /// A sentence that names the write that only one of two disagreeing final reads reflects, and a space. Empty if unknown.
