@@ -14,7 +14,7 @@ use crate::cluster::ClockSetting;
 use crate::platform::server_watch::{EndCause, ServerEnd};
 
 /// Both sides must have the same. Raise the protocol's number when a message changes.
-pub(super) const VERSION: &str = concat!(env!("CARGO_PKG_VERSION"), " (protocol 10)");
+pub(super) const VERSION: &str = concat!(env!("CARGO_PKG_VERSION"), " (protocol 11)");
 /// A younger process may be a launcher or a short command.
 pub(super) const SETTLED_AGE: Duration = Duration::from_secs(2);
 

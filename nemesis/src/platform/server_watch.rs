@@ -57,6 +57,8 @@ pub enum EndCause {
     Exit,
     /// The kernel does not say.
     Unknown,
+    /// It lived too briefly to show both that it served and how it ended.
+    Brief,
 }
 
 impl EndCause {
@@ -142,7 +144,7 @@ impl ServerWatch {
     /// The time between two searches for the server.
     pub const INTERVAL: Duration = Duration::from_millis(250);
 
-    /// The least time between two looks at processes, which a server must outlive to be noticed.
+    /// The least time between two looks at processes. A server must outlive it for its status to be learned.
     const TICK: Duration = Duration::from_millis(5);
 
     /// How long to wait before the next [`Self::poll`].
@@ -169,7 +171,9 @@ impl ServerWatch {
     /// crash could not be told from the server's reaction to the stop.
     pub fn take_crashes(&mut self) -> Vec<ServerEnd> {
         // Growler may have sent a signal itself, as at a crash point.
-        self.look(|end| end.cause.is_own_failure() || end.cause == EndCause::Unknown)
+        self.look(|end| {
+            end.cause.is_own_failure() || matches!(end.cause, EndCause::Unknown | EndCause::Brief)
+        })
     }
 
     /// Returns the ends of the servers that have a successor, and of those that `is_urgent` accepts.
@@ -266,141 +270,4 @@ fn find_listener(
 }
 
 #[cfg(test)]
-mod tests {
-    use std::io::{BufRead, BufReader, Write};
-    use std::process::{ChildStdin, Command, Stdio};
-
-    use nix::sys::signal::kill;
-
-    use super::*;
-    use crate::platform::wait_for_exit;
-
-    /// This process plays a supervisor that has yet to reap its server.
-    #[test]
-    #[cfg(target_os = "linux")]
-    fn a_crash_just_before_a_stop_is_returned_once() {
-        let cases = [
-            (Some(Signal::SIGILL), Some(EndCause::Crash("SIGILL".to_owned()))),
-            (Some(Signal::SIGKILL), None),
-            (Some(Signal::SIGTERM), None),
-            (None, None),
-        ];
-
-        for (signal, cause) in cases {
-            let mut command = Command::new("sh");
-            command.args(["-c", "ulimit -c 0; echo; exec sleep 600"]).stdout(Stdio::piped());
-            let mut child = command.spawn().unwrap();
-            std::io::Read::read_exact(child.stdout.as_mut().unwrap(), &mut [0]).unwrap();
-            let pid = Pid::from_raw(child.id().cast_signed());
-            let state = State::Running(Server::open(pid).unwrap());
-            let mut watch = ServerWatch {
-                main: Some(std::process::id()),
-                port: Some(0),
-                state,
-                ..ServerWatch::default()
-            };
-
-            if let Some(signal) = signal {
-                kill(pid, signal).unwrap();
-                wait_for_exit(pid);
-            }
-            assert_eq!(watch.take_crashes().pop().map(|end| end.cause), cause, "{signal:?}");
-            assert_eq!(watch.take_crashes(), [], "{signal:?}");
-
-            child.kill().unwrap();
-            child.wait().unwrap();
-        }
-    }
-
-    /// Polls until `is_done`, and returns the ends.
-    fn poll_until(
-        watch: &mut ServerWatch,
-        (main, port): (u32, u16),
-        is_done: impl Fn(&ServerWatch) -> bool,
-    ) -> Vec<ServerEnd> {
-        let (mut ends, began) = (Vec::new(), Instant::now());
-        while !is_done(watch) {
-            assert!(began.elapsed() < Duration::from_secs(120), "{watch:?}");
-            ends.extend(watch.poll(Some(main), Some(port)));
-            std::thread::sleep(watch.pause());
-        }
-        ends
-    }
-
-    /// The first process lives its whole life as a server between two polls.
-    #[test]
-    #[cfg(target_os = "linux")]
-    fn a_server_that_no_search_saw_counts_if_it_served_or_crashed() {
-        const SERVER: &str = "import os, socket, sys
-port = socket.socket(); port.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-port.bind(('127.0.0.1', int(os.environ['PORT'])))
-print(os.getpid(), port.getsockname()[1], flush=True)
-exec(input())";
-        let serve = "port.listen(); a = socket.create_connection(port.getsockname()); port.accept()[0].close(); a.close()";
-        let cases = [
-            (format!("{serve}; os._exit(3)"), Some(EndCause::Failure(3))),
-            (format!("{serve}; os.kill(os.getpid(), 15)"), Some(EndCause::Exit)),
-            ("os.abort()".to_owned(), Some(EndCause::Crash("SIGABRT".to_owned()))),
-            ("os._exit(3)".to_owned(), None),
-        ];
-
-        for (life, cause) in cases {
-            // For each line, the supervisor starts a server on that port. It reaps none.
-            let supervisor = "import os, subprocess, sys; kept = []
-for _ in 'ab': kept.append(subprocess.Popen([sys.executable, '-c', sys.argv[1]], env={'PORT': os.read(0, 5).decode()})); os.waitid(os.P_PID, kept[-1].pid, os.WEXITED | os.WNOWAIT)";
-            let mut command = Command::new("sh");
-            command.args(["-c", "ulimit -c 0; exec python3 -c \"$0\" \"$1\"", supervisor, SERVER]);
-            let mut main = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
-            let mut input = main.stdin.take().unwrap();
-            let mut lines = BufReader::new(main.stdout.take().unwrap()).lines();
-            let mut start = |input: &mut ChildStdin, port: u16| -> (Pid, u16) {
-                input.write_all(format!("{port:05}").as_bytes()).unwrap();
-                let line = lines.next().unwrap().unwrap();
-                let (pid, port) = line.split_once(' ').unwrap();
-                (Pid::from_raw(pid.parse().unwrap()), port.parse().unwrap())
-            };
-
-            let (first, port) = start(&mut input, 0);
-            let mut watch = ServerWatch::default();
-            assert_eq!(watch.poll(Some(main.id()), Some(port)), []);
-            writeln!(input, "{life}").unwrap();
-            while Stat::read(first).is_some_and(|stat| !stat.exited) {
-                std::thread::sleep(ServerWatch::TICK);
-            }
-
-            start(&mut input, port);
-            writeln!(input, "port.listen(); sys.stdin.read()").unwrap();
-            let is_found = |watch: &ServerWatch| matches!(watch.state, State::Running(_));
-            let ends = poll_until(&mut watch, (main.id(), port), is_found);
-            drop(input);
-            main.wait().unwrap();
-            assert_eq!(
-                Vec::from_iter(ends.into_iter().map(|end| end.cause)),
-                Vec::from_iter(cause),
-                "{life}"
-            );
-        }
-    }
-
-    #[test]
-    fn only_success_or_a_request_to_end_is_an_ordinary_exit() {
-        let crash = |name: &str| EndCause::Crash(name.to_owned());
-        let core_dumped = 0x80;
-        let cases = [
-            (Some(Signal::SIGABRT as i32 | core_dumped), crash("SIGABRT")),
-            (Some(Signal::SIGSEGV as i32), crash("SIGSEGV")),
-            (Some(Signal::SIGKILL as i32), EndCause::Killed("SIGKILL".to_owned())),
-            (Some(Signal::SIGTERM as i32), EndCause::Exit),
-            (Some(2 << 8), EndCause::Failure(2)),
-            (Some(101 << 8), EndCause::Failure(101)),
-            (Some(134 << 8), EndCause::Failure(134)),
-            (Some(143 << 8), EndCause::Exit),
-            (Some(0), EndCause::Exit),
-            (None, EndCause::Unknown),
-        ];
-
-        for (status, cause) in cases {
-            assert_eq!(EndCause::of(status.map(ExitStatus::from_raw)), cause, "{status:?}");
-        }
-    }
-}
+mod tests;

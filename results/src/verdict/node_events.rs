@@ -290,6 +290,8 @@ pub enum EndCause {
     Exit,
     /// It was restarted, and the kernel does not say how it ended.
     Unknown,
+    /// It lived too briefly to show both that it served and how it ended.
+    Brief,
 }
 
 /// A round of probes. They began together, and each was repeated until it was served or the round ended.

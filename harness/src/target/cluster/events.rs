@@ -172,6 +172,7 @@ fn end_cause(cause: server_watch::EndCause) -> EndCause {
         server_watch::EndCause::Killed(signal) => EndCause::Killed(signal),
         server_watch::EndCause::Exit => EndCause::Exit,
         server_watch::EndCause::Unknown => EndCause::Unknown,
+        server_watch::EndCause::Brief => EndCause::Brief,
     }
 }
 

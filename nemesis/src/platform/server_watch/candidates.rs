@@ -1,11 +1,15 @@
 //! Finds a server that listened and ended between two searches, as one does that crashes on its first request.
 //!
 //! A search is too slow to repeat all the time, and an exit status can be learned only of a process that was opened before it
-//! ended. So while no server is known, every descendant of the main process is a *candidate*. One that ends was the server if it
-//! ran the server's program, and left closed connections on the port. Without those it may have given up before it listened,
-//! which a supervisor may retry, so only a crash counts.
+//! ended. So while no server is known, every descendant of the main process is a *candidate*. A process has *served* if it left
+//! closed connections on the port. The end of one that ran beside the next server never counts.
+//!
+//! | the process | it has served | it has not, or all its connections were reset |
+//! |---|---|---|
+//! | a candidate with the server's program | its end counts | a crash counts. A failure is *brief*: a supervisor may retry a start |
+//! | one that was born and reaped between two looks | its end is brief | nothing |
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fs;
 use std::net::SocketAddr;
 use std::time::Instant;
@@ -15,6 +19,7 @@ use procfs_core::net::{TcpNetEntry, TcpState};
 
 use super::{EndCause, Server, ServerEnd, program_of};
 use crate::platform::proc_net::is_closed;
+use crate::platform::proc_stat::ProcStat;
 
 /// How many ended candidates wait for the name of the server's program.
 const SUSPECTS_KEPT: usize = 16;
@@ -26,18 +31,41 @@ struct Candidate {
     is_worker: bool,
 }
 
-/// A candidate that has ended.
+/// A process that has ended.
 pub(super) struct Ended {
-    process: Server,
+    /// None if no look saw it.
+    process: Option<Server>,
     /// The candidates that ran beside it, and have outlived it. None of them is its successor.
     survivors: Vec<Pid>,
+}
+
+/// An ended process that was the server, if it ran its program.
+#[derive(Debug)]
+enum Suspect {
+    Seen(Server),
+    /// It failed, perhaps before it listened.
+    Failed(Server),
+    /// No look saw it. It was missed at this time.
+    Unseen(Instant),
+}
+
+impl Suspect {
+    fn end(&mut self, program: &str) -> ServerEnd {
+        let cause = EndCause::Brief;
+        match self {
+            Self::Seen(process) => process.end(),
+            Self::Failed(process) => ServerEnd { cause, ..process.end() },
+            Self::Unseen(missed) => ServerEnd { program: program.to_owned(), cause, ago: missed.elapsed() },
+        }
+    }
 }
 
 #[derive(Debug, Default)]
 pub(super) struct Candidates {
     live: Vec<Candidate>,
-    /// The ended ones that were the server, if they ran its program.
-    suspects: VecDeque<Server>,
+    suspects: VecDeque<Suspect>,
+    /// The [`ProcStat::reaped_faults`] of the main process and of each candidate, at the last look.
+    reaped: BTreeMap<Pid, u64>,
     /// The remote addresses of the port's connections at the last two searches. Only the older ones are surely not a live
     /// candidate's, since a server that is ending escapes a search, while its connections do not.
     clients: Option<[BTreeSet<SocketAddr>; 2]>,
@@ -46,18 +74,24 @@ pub(super) struct Candidates {
 }
 
 impl Candidates {
-    /// Opens the new descendants of `main`. Returns the candidates that have ended, except for workers and those that did not
+    /// Opens the new descendants of `main`. Returns the processes that have ended, except for workers and those that did not
     /// run the server's `program`.
     pub(super) fn follow(&mut self, main: u32, program: Option<&str>) -> Vec<Ended> {
         let mut ended: Vec<_> = self.live.extract_if(.., |candidate| !candidate.process.is_alive()).collect();
         ended.retain(|one| !one.is_worker && program.is_none_or(|program| one.process.program == program));
         ended.iter_mut().for_each(|one| one.process.ended = Some(Instant::now()));
-        let ended =
-            ended.into_iter().map(|one| Ended { process: one.process, survivors: self.pids() }).collect();
+        let survivors = self.pids();
+        let as_ended = |process| Ended { process, survivors: survivors.clone() };
+        let mut ended: Vec<_> = ended.into_iter().map(|one| as_ended(Some(one.process))).collect();
+        // While a known process runs the server's program, closed connections are its own.
+        let may_be_unseen = ended.is_empty()
+            && program.is_some_and(|program| self.live.iter().all(|one| one.process.program != program));
 
         self.threads = 0;
+        let reaped_before = std::mem::take(&mut self.reaped);
         let mut parents = vec![(Pid::from_raw(main.cast_signed()), None)];
         while let Some((parent, of_parent)) = parents.pop() {
+            self.reaped.extend(reaped_faults(parent).map(|faults| (parent, faults)));
             for pid in self.children(parent) {
                 // A process that was just forked still has its parent's name.
                 let Some(program) = program_of(pid) else { continue };
@@ -72,6 +106,11 @@ impl Candidates {
                 parents.push((pid, Some(program)));
             }
         }
+
+        let has_grown = |(pid, faults)| reaped_before.get(pid).is_some_and(|before| before < faults);
+        if may_be_unseen && self.reaped.iter().any(has_grown) {
+            ended.push(as_ended(None));
+        }
         ended
     }
 
@@ -80,7 +119,7 @@ impl Candidates {
         self.live.iter().map(|candidate| candidate.process.pid).collect()
     }
 
-    /// Keeps those of the `ended` candidates that may have been the server. `sockets` are those of a search just after they
+    /// Keeps those of the `ended` processes that may have been the server. `sockets` are those of a search just after they
     /// ended, and `found` is the server that it found.
     pub(super) fn sift(
         &mut self,
@@ -104,17 +143,19 @@ impl Candidates {
         });
         self.clients = Some([if ended.is_empty() { newer } else { clients.clone() }, clients]);
 
-        for Ended { mut process, survivors } in ended {
-            let is_beside_server = found.is_some_and(|server| survivors.contains(&server.pid));
-            let is_crash = matches!(process.end().cause, EndCause::Crash(_));
-            if !is_beside_server && (has_served || is_crash) {
-                self.suspects.push_back(process);
-            }
+        let is_beside_server = |one: &Ended| found.is_some_and(|server| one.survivors.contains(&server.pid));
+        for Ended { process, .. } in ended.into_iter().filter(|one| !is_beside_server(one)) {
+            self.suspects.extend(match process.map(|mut process| (process.end().cause, process)) {
+                None => has_served.then(|| Suspect::Unseen(Instant::now())),
+                Some((EndCause::Crash(_), process)) => Some(Suspect::Seen(process)),
+                Some((EndCause::Failure(_), process)) if !has_served => Some(Suspect::Failed(process)),
+                Some((_, process)) => has_served.then_some(Suspect::Seen(process)),
+            });
         }
         self.suspects.drain(..self.suspects.len().saturating_sub(SUSPECTS_KEPT));
     }
 
-    /// Takes the ended candidates that were the server, and whose end `is_due` accepts.
+    /// Takes the ended processes that were the server, and whose end `is_due` accepts.
     pub(super) fn take_missed(
         &mut self,
         program: &str,
@@ -122,7 +163,7 @@ impl Candidates {
     ) -> Vec<ServerEnd> {
         let mut ends = Vec::new();
         self.suspects.retain_mut(|suspect| {
-            let end = Some(suspect.end()).filter(|end| end.program == program && is_due(end));
+            let end = Some(suspect.end(program)).filter(|end| end.program == program && is_due(end));
             let is_kept = end.is_none();
             ends.extend(end);
             is_kept
@@ -139,4 +180,8 @@ impl Candidates {
         }
         lists.split_whitespace().filter_map(|pid| pid.parse().ok()).map(Pid::from_raw).collect()
     }
+}
+
+fn reaped_faults(pid: Pid) -> Option<u64> {
+    Some(ProcStat::parse(&fs::read(format!("/proc/{pid}/stat")).ok()?)?.reaped_faults)
 }

@@ -12,7 +12,7 @@
 //! | ended during any fault or its recovery, when a supervisor may rightly restart it | a note |
 //! | was killed, and somebody else had started a node | a note |
 //! | was killed, as for a lack of memory | `node-crashed` |
-//! | ended with a status that the kernel does not tell | `unknown` (2) |
+//! | ended with a status that the kernel does not tell, or too soon to tell a crash from a failed start | `unknown` (2) |
 
 use std::time::Duration;
 
@@ -23,8 +23,6 @@ use crate::verdict::node_events::{Action, EndCause, Intervention, NodeEvent, Occ
 
 /// How late the end of a process may be noticed, because it is polled.
 const LAG: Duration = Duration::from_secs(1);
-
-const UNTOLD: &str = "only Linux 6.15 or later can tell whether that crashed";
 
 /// The end of a node's process under a supervisor.
 pub(super) struct End<'a> {
@@ -43,7 +41,7 @@ impl End<'_> {
             EndCause::Crash(signal) => format!("died of {signal}"),
             EndCause::Failure(status) => format!("exited with status {status}"),
             EndCause::Killed(signal) => format!("was killed by {signal}"),
-            EndCause::Unknown => "ended".to_owned(),
+            EndCause::Unknown | EndCause::Brief => "ended".to_owned(),
         };
         let clause = format!("its process `{program}` {how}");
 
@@ -53,28 +51,37 @@ impl End<'_> {
             return Judgement::Allowed(clause);
         }
 
-        match (self.occasion(&actions, log), cause) {
-            (Some(occasion), EndCause::Unknown) => {
-                Judgement::Unchecked(format!("lost its process `{program}` {occasion}, and {UNTOLD}"))
+        match (self.occasion(&actions, log), self.doubt()) {
+            (Some(occasion), Some(doubt)) => {
+                Judgement::Unchecked(format!("lost its process `{program}` {occasion}, and {doubt}"))
             }
-            (Some(occasion), _) => {
+            (Some(occasion), None) => {
                 Judgement::Note(format!("lost its process `{program}` {occasion}: that {how}"))
             }
-            (None, EndCause::Unknown) => Judgement::Unknown(format!(
-                "lost its process `{program}` at {} without a fault, and {UNTOLD}",
+            (None, Some(doubt)) => Judgement::Unknown(format!(
+                "lost its process `{program}` at {} without a fault, and {doubt}",
                 seconds(self.at.ns())
             )),
-            (None, EndCause::Killed(_)) if !log.setting.are_watched => {
+            (None, None) if matches!(cause, EndCause::Killed(_)) && !log.setting.are_watched => {
                 Judgement::Note(format!("lost its process `{program}`: that {how}, perhaps from outside"))
             }
-            (None, _) => Judgement::Crash(Cause::Seen(clause)),
+            (None, None) => Judgement::Crash(Cause::Seen(clause)),
+        }
+    }
+
+    /// Why it is unknown whether the process crashed, if it is.
+    fn doubt(&self) -> Option<&'static str> {
+        match self.cause {
+            EndCause::Unknown => Some("only Linux 6.15 or later can tell whether that crashed"),
+            EndCause::Brief => Some("that lived too briefly to tell a crash from a failed start"),
+            EndCause::Crash(_) | EndCause::Failure(_) | EndCause::Killed(_) | EndCause::Exit => None,
         }
     }
 
     /// A phrase for what can explain the end, such as `during the fault reboot`. `actions` were under way on its node.
     fn occasion(&self, actions: &[&Action], log: &Log<'_>) -> Option<String> {
         let may_be_commanded = !matches!(self.cause, EndCause::Crash(_));
-        let may_be_supervisors = matches!(self.cause, EndCause::Killed(_) | EndCause::Unknown);
+        let may_be_supervisors = matches!(self.cause, EndCause::Killed(_)) || self.doubt().is_some();
 
         // A custom fault may send any signal, and a node that changes its membership may refuse to run.
         let of_action = actions.iter().find_map(|action| match action {

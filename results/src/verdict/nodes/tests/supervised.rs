@@ -91,6 +91,18 @@ fn crashes_count_as_checked_only_if_each_end_has_a_known_cause() {
 }
 
 #[test]
+fn a_brief_life_prevents_a_pass_unless_a_fault_explains_it() {
+    let [end, _] = ends(&EndCause::Brief);
+    let quiet = Story::new(Local).with(end);
+    assert_eq!(quiet.outcome(), UNKNOWN);
+    assert!(quiet.results().reasons[0].text.contains("lived too briefly"));
+
+    let recovering = quiet.fault(30, Reach::Cluster);
+    assert_eq!(recovering.outcome(), PASS);
+    assert!(recovering.results().checks["crashes"].unchecked.is_some());
+}
+
+#[test]
 fn a_restart_with_an_unknown_status_passes_if_crashes_are_allowed() {
     let [end, _] = ends(&EndCause::Unknown);
     let mut input = Story::new(Local).with(end).input();
