@@ -87,6 +87,27 @@ fn a_killed_run_leaves_its_logs_without_secrets() {
 }
 
 #[test]
+fn a_stored_command_loses_a_short_password_and_a_history_a_leaked_one() {
+    let home = tempfile::tempdir().unwrap();
+    let client = r#"import json, sys
+input()
+print(json.dumps({"type": "ready", "protocol": 1, "functions": ["read", "write"]}), flush=True)
+for request in map(json.loads, sys.stdin):
+    value = "as Hush12" if request["id"] > 10 else None
+    print(json.dumps({"id": request["id"], "type": "ok", "value": value}), flush=True)"#;
+    fs::write(home.path().join("client.py"), client).unwrap();
+    let mut test =
+        command(home.path(), "test --endpoint kv://127.0.0.1:1 --time 2s --concurrency 1 --rate 50 --client");
+    test.arg("python3 client.py admin qzx").envs([("DB_PASS", "qzx"), ("API_TOKEN", "Hush12")]);
+    expect(&mut test, 1);
+    assert_nowhere(home.path(), "admin qzx");
+    assert_nowhere(home.path(), "Hush12");
+
+    let said = expect(&mut command(home.path(), "check runs/latest"), 1);
+    assert!(said.contains("as REDACTED"), "{said}");
+}
+
+#[test]
 fn a_node_that_cannot_start_is_quoted_without_its_short_password() {
     let home = home("as admin/{{ vars.password }}; exit 1", "");
     let line = format!("test {LITTLE} --faults none --var password=abc12");

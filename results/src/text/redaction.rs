@@ -9,11 +9,10 @@
 //! |---|---|---|---|
 //! | distinctive, such as `Xk9#p` or `hunter2` | everywhere | everywhere | everywhere |
 //! | a lower-case word or a number of 6 to 12 characters | as a word | as a word, but not in a file's name | from 8 characters, as a word of a sentence |
-//! | shorter, such as `abc12` | as a word, but not in `127.0.0.1` or `test.py` | likewise | never |
-//! | shorter, and a word or a number: `test`, `1` | likewise | only where it is passed as a password, so not in `npm test` | never |
+//! | shorter, such as `abc12`, `test` or `1` | as a word, but not in `127.0.0.1` or `test.py` | likewise | never |
 //!
 //! So output must pass through [`known::masked_output`] where it enters a message or a file. What growler decides by, such as
-//! `alarms`, log probes and the values of a history, is never redacted.
+//! `alarms` and log probes, is never redacted. The values of a history lose only distinctive secrets.
 
 pub mod known;
 pub mod names;

@@ -48,8 +48,12 @@ const PHRASES: [&str; 24] = [
 pub(super) enum Source {
     /// Growler's own sentences, keys and values.
     Own,
+    /// The values of a history, which decide the verdict.
+    Data,
     /// A user's command or URL, which `replay` may run again.
     Command,
+    /// The name of a user's test, which must stay the same from run to run.
+    TestName,
     /// What another program printed or responded.
     Output,
 }
@@ -57,7 +61,11 @@ pub(super) enum Source {
 impl Source {
     /// Whether `secret` is ever redacted in such text.
     pub(super) fn hides(self, secret: &str) -> bool {
-        !matches!(self, Self::Own) || secret.len() >= RARE_CHARS_MIN || is_distinctive(secret)
+        match self {
+            Self::Data => is_distinctive(secret),
+            Self::Own => secret.len() >= RARE_CHARS_MIN || is_distinctive(secret),
+            Self::Command | Self::TestName | Self::Output => true,
+        }
     }
 
     /// Whether the occurrence of `secret` at `range` of `text` must be redacted.
@@ -75,9 +83,9 @@ impl Source {
             return false;
         }
         match self {
-            Self::Own => !is_in_name(before, after),
-            Self::Command if is_short(secret) && is_plain(secret) && !is_passed => false,
-            Self::Command => !is_in_syntax(text, range),
+            Self::Own | Self::Data => !is_in_name(before, after),
+            Self::TestName if is_short(secret) && is_plain(secret) && !is_passed => false,
+            Self::Command | Self::TestName => !is_in_syntax(text, range),
             Self::Output => !is_in_phrase(text, range),
         }
     }
