@@ -35,7 +35,7 @@ pub struct Exposure {
     pub deletes: Raced,
     /// Objects that a writing transaction only checks. They do not count towards `--min-exposure`.
     pub checks: Raced,
-    /// The mean number of concurrent operations, from the first invocation to the last.
+    /// The mean number of concurrent operations, without the reads of checkpoints and final reads.
     pub open: f64,
 }
 
@@ -103,7 +103,7 @@ impl Exposure {
                 keys.entry(operation.key()).or_default().push(Write { call, ret, sort, ok });
             }
         }
-        let mut exposure = Self { open: average(operations), ..Self::default() };
+        let mut exposure = Self { open: Occupancy::default().add(operations), ..Self::default() };
         keys.values().chain(objects.values()).for_each(|writes| exposure.count(writes));
         exposure
     }
@@ -166,12 +166,26 @@ fn write_kind(operation: &Operation<'_>) -> Option<WriteKind> {
     }
 }
 
-/// The mean number of concurrent operations: their total duration, divided by the time from the first invocation to the last.
-fn average(operations: &[Operation<'_>]) -> f64 {
-    let [first, .., last] = operations else { return 0.0 };
-    let open_ns: u64 =
-        operations.iter().filter_map(|operation| Some(operation.end_ns()? - operation.start_ns())).sum();
-    open_ns as f64 / last.start_ns().saturating_sub(first.start_ns()).max(1) as f64
+/// How long the operations of a load were open. Final reads and those of checkpoints do not count, because they ignore `--rate`.
+#[derive(Debug, Clone, Copy, Default)]
+pub(super) struct Occupancy {
+    first_ns: Option<u64>,
+    last_ns: u64,
+    open_ns: u64,
+}
+
+impl Occupancy {
+    /// Adds operations, and returns the mean number that were open, from the first invocation to the last.
+    pub(super) fn add(&mut self, operations: &[Operation<'_>]) -> f64 {
+        for operation in operations.iter().filter(|one| !one.is_marked_final() && !one.is_provisional()) {
+            let start_ns = operation.start_ns();
+            self.first_ns = Some(self.first_ns.unwrap_or(start_ns).min(start_ns));
+            self.last_ns = self.last_ns.max(start_ns);
+            self.open_ns += operation.end_ns().map_or(0, |end_ns| end_ns - start_ns);
+        }
+        let span_ns = self.first_ns.map_or(0, |first_ns| self.last_ns - first_ns);
+        if span_ns == 0 { 0.0 } else { self.open_ns as f64 / span_ns as f64 }
+    }
 }
 
 #[cfg(test)]
@@ -205,6 +219,23 @@ mod tests {
         let exposure = Exposure::of(&pair(&events).unwrap(), &[]);
         assert_eq!(exposure.checks, Raced { operations: 2, overlapped: 1, acknowledged: 1 });
         assert_eq!((exposure.blind.operations, exposure.acknowledged()), (3, 0));
+    }
+
+    #[test]
+    fn reads_that_ignore_the_rate_do_not_make_a_load_concurrent() {
+        use EventType::{Invoke, Ok};
+        use growler_checker::history::{CHECKPOINT, FINAL};
+        for (via, open) in [(None, 10.5), (Some(FINAL), 1.0), (Some(CHECKPOINT), 1.0)] {
+            let write = |kind, time| Event { time, ..event(0, kind, "write", "a", json!(1)) };
+            let read = |process, kind, time| Event {
+                time,
+                via: via.map(Into::into),
+                ..event(process, kind, "read", "a", Value::Null)
+            };
+            let mut events = vec![write(Invoke, 0), write(Ok, 5), write(Invoke, 10), write(Ok, 15)];
+            events.extend([read(1, Invoke, 20), read(2, Invoke, 20), read(1, Ok, 120), read(2, Ok, 120)]);
+            assert_eq!(Exposure::of(&pair(&events).unwrap(), &[]).open, open, "{via:?}");
+        }
     }
 
     #[test]

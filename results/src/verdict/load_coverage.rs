@@ -5,7 +5,7 @@ use growler_checker::history::{Event, EventType, History, Operation};
 use growler_checker::verdict::Dropped;
 use growler_plan::Plan;
 
-use super::contention::Exposure;
+use super::contention::{Exposure, Occupancy};
 use super::coverage::{Coverage, invoked_during};
 use super::final_reads::Ending;
 use super::outcomes::Outcomes;
@@ -88,14 +88,11 @@ impl LoadCoverage {
 #[derive(Default)]
 struct ContentionSum {
     exposure: Exposure,
-    first_ns: Option<u64>,
-    last_ns: u64,
-    open_ns: u64,
+    occupancy: Occupancy,
 }
 
 impl ContentionSum {
     fn add(&mut self, operations: &[Operation<'_>], dropped: &[Dropped]) {
-        let Some((first, last)) = operations.first().zip(operations.last()) else { return };
         let more = Exposure::of(operations, dropped);
         let sum = &mut self.exposure;
         let kinds = [&mut sum.conditional, &mut sum.blind, &mut sum.deletes, &mut sum.checks];
@@ -104,12 +101,6 @@ impl ContentionSum {
             sum.overlapped += more.overlapped;
             sum.acknowledged += more.acknowledged;
         }
-
-        self.open_ns += operations.iter().filter_map(|op| Some(op.end_ns()? - op.start_ns())).sum::<u64>();
-        self.last_ns = self.last_ns.max(last.start_ns());
-        sum.open = self
-            .first_ns
-            .map_or(more.open, |first_ns| self.open_ns as f64 / (self.last_ns - first_ns).max(1) as f64);
-        self.first_ns.get_or_insert(first.start_ns());
+        sum.open = self.occupancy.add(operations);
     }
 }
