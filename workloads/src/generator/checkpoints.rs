@@ -12,6 +12,7 @@
 mod ledger;
 mod rounds;
 mod target;
+mod versions;
 
 use std::collections::BTreeSet;
 use std::time::Duration;

@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use growler_checker::history::{Event, EventType, Key, REPLICA_READ};
 use serde_json::Value;
 
+use super::versions::OwedVersions;
 use crate::generator::last_writes::{Freshness, LastWrites};
 use crate::workload::Shape;
 
@@ -18,6 +19,7 @@ pub(super) struct Ledger {
     /// None unless real time orders the writes of a register.
     last_writes: Option<LastWrites>,
     has_sessions: bool,
+    is_lww: bool,
     /// The keys that the next checkpoint reads.
     written: BTreeSet<Key>,
     /// The key of each session's open write.
@@ -40,6 +42,7 @@ struct Owed {
     elements: BTreeSet<i64>,
     /// Those whose add timed out, and that no read has shown yet.
     unseen: Vec<i64>,
+    versions: OwedVersions,
 }
 
 impl Owed {
@@ -62,6 +65,7 @@ impl Ledger {
             keys: HashMap::new(),
             last_writes,
             has_sessions,
+            is_lww: shape.terms.rules.lww,
             written: BTreeSet::new(),
             writing: BTreeMap::new(),
         }
@@ -92,6 +96,7 @@ impl Ledger {
         }
 
         let owed = self.keys.entry(key.clone()).or_default();
+        owed.versions.update(event, self.is_lww);
         match (event.f.as_str(), event.kind, event.value.as_i64()) {
             ("write", EventType::Invoke, None) => owed.deletes += 1,
             ("write", EventType::Fail, None) => owed.deletes = owed.deletes.saturating_sub(1),
@@ -119,7 +124,9 @@ impl Ledger {
             || self.last_writes.as_ref().is_some_and(is_stale);
 
         let held: BTreeSet<i64> = elements(&read.value).collect();
-        usize::from(lacks_value) + owed.elements.difference(&held).count()
+        usize::from(lacks_value)
+            + owed.elements.difference(&held).count()
+            + owed.versions.missing(read, self.is_lww)
     }
 
     pub(super) fn tried(&self, key: &Key) -> &[i64] {

@@ -205,6 +205,21 @@ fn a_collected_tombstone_agrees_with_the_tombstone_and_with_nothing_else() {
 }
 
 #[test]
+fn the_final_reads_wait_for_a_version_whose_only_copy_is_a_hint() {
+    let state = |counter: u64| {
+        let mut event = holds(counter);
+        event.extra_mut().version = Some(format!("n1/1:{counter}").as_str().into());
+        event.extra_mut().context = Some([("n1/1", counter)].into_iter().collect());
+        event
+    };
+    let mut bench = Bench::new(Through::Replicas, BOUND, 3);
+    bench.checkpoints.update(&Event { f: "write".into(), ..state(2) });
+    bench.last_checkpoint(|now, _, _| state(if now > 7 * SECOND { 2 } else { 1 }));
+    let finals = bench.sent.iter().filter(|(_, op)| op.via.as_deref() == Some(FINAL));
+    assert_eq!(Vec::from_iter(finals.map(|(at, _)| at.as_secs())), [7; 3]);
+}
+
+#[test]
 fn the_first_round_waits_for_open_writes_but_not_for_ever() {
     for completes in [true, false] {
         let mut bench = Bench::new(Through::Replicas, BOUND, 1);
