@@ -107,7 +107,7 @@ impl Phrases<'_, '_, '_> {
         let [write, settled, later] = [*write, *settled, *later];
         Some(format!(
             "{}, and every node had returned that value when {}. Later, {}. Yet every final read shows the old value: {}. \
-             Every kind of clock orders a write after a value that has settled.",
+             Every kind of clock orders a write after a value that has settled, provided that the nodes include its replicas.",
             self.clause(write),
             self.clause(settled),
             self.clause(later),
