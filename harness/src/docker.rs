@@ -5,7 +5,7 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
-use anyhow::{Context, anyhow, ensure};
+use anyhow::{Context, anyhow, bail, ensure};
 use serde_json::{Value, json};
 use tokio::io::{AsyncBufReadExt, AsyncRead, AsyncReadExt, AsyncWriteExt, BufReader};
 
@@ -177,7 +177,14 @@ pub(crate) async fn read_project(file: &Path) -> anyhow::Result<Value> {
 
     let read = async {
         let choice = if is_read_by_default(file).await? { &[][..] } else { &[OsStr::new("--file"), name] };
-        compose(file).args(choice).args(CONFIG).json().await
+        match compose(file).args(choice).args(CONFIG).json().await {
+            Err(e) if format!("{e:#}").contains("types.SSHKey") => {
+                bail!(
+                    "this version of Compose cannot print a key's path in `build.ssh`: load the key into your SSH agent, and write `ssh: [default]`"
+                )
+            }
+            project => project,
+        }
     };
     read.await.with_context(|| file.display().to_string())
 }

@@ -6,11 +6,13 @@
 //! A writable source may hold configuration or programs as well as data, so it is copied. Mounts of it, or of a path inside it,
 //! then lead to that one copy, and services still share what they shared before.
 
+use std::collections::BTreeSet;
 use std::os::unix::fs::FileTypeExt;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, bail};
 use serde_json::{Value, json};
+use walkdir::WalkDir;
 
 use super::helper::Helper;
 use super::isolation::mounts_mut;
@@ -90,7 +92,7 @@ fn sources(project: &mut Value) -> anyhow::Result<Vec<Source>> {
     }
     if let Some(path) = shared_path(&sources, &copied_roots(&sources)) {
         bail!(
-            "the mount of {} would reach outside growler's copy of the stack: remove it from `volumes` for the test",
+            "{} is mounted, and would reach outside growler's copy of the stack: remove or narrow its entry in `volumes` for the test",
             path.display()
         );
     }
@@ -132,14 +134,18 @@ fn copied_roots(sources: &[Source]) -> Vec<&Path> {
     roots
 }
 
-/// The first path through which a mount reaches the host's devices or services. That includes a socket at the top of a directory,
+/// The first path through which a mount reaches the host's devices or services. That includes a socket anywhere in a directory,
 /// unless the directory is among the `roots` that are copied.
 fn shared_path(sources: &[Source], roots: &[&Path]) -> Option<PathBuf> {
     let refused = sources.iter().find(|source| !source.can_be_isolated()).map(|source| source.path.clone());
     refused.or_else(|| {
-        let shared = sources.iter().filter(|source| !roots.iter().any(|root| source.path.starts_with(root)));
-        let entries = shared.filter_map(|source| source.path.read_dir().ok()).flatten().flatten();
-        entries.map(|entry| entry.path()).find(|path| is_socket(path))
+        let is_in = |path: &Path, parents: &[&Path]| parents.iter().any(|parent| path.starts_with(parent));
+        let paths: BTreeSet<&Path> = sources.iter().map(|source| &*source.path).collect();
+        // The kernel's directories hold no sockets, and the copy gets no socket in a root.
+        let is_shared = |path: &Path| !is_in(path, roots) && !is_in(path, &KERNEL.map(Path::new));
+        let walk = |path| WalkDir::new(path).into_iter().filter_entry(|entry| is_shared(entry.path()));
+        let socket = paths.into_iter().flat_map(walk).flatten().find(|entry| entry.file_type().is_socket());
+        socket.map(walkdir::DirEntry::into_path)
     })
 }
 
@@ -251,7 +257,8 @@ mod tests {
     #[test]
     fn system_directories_and_sockets_are_refused() {
         let directory = tempfile::tempdir().unwrap();
-        let socket = directory.path().join("docker.sock");
+        let socket = directory.path().join("run/db/docker.sock");
+        std::fs::create_dir_all(socket.parent().unwrap()).unwrap();
         let _listener = std::os::unix::net::UnixListener::bind(&socket).unwrap();
 
         assert!(!source(socket.to_str().unwrap(), false).can_be_isolated());
@@ -264,5 +271,6 @@ mod tests {
         let parent = [source(directory.path().to_str().unwrap(), false)];
         assert_eq!(shared_path(&parent, &[]), Some(socket));
         assert_eq!(shared_path(&parent, &[directory.path()]), None);
+        assert_eq!(shared_path(&parent, &[&directory.path().join("run")]), None);
     }
 }
