@@ -197,6 +197,12 @@ pub(crate) struct Load {
     pub(crate) caps: [Option<u64>; 3],
 }
 
+impl Load {
+    pub(crate) fn is_capped(&self) -> bool {
+        self.caps != [None; 3]
+    }
+}
+
 impl TestSpec {
     /// Whether the run has `--ordered-writes`, given or by default.
     pub(crate) fn has_ordered_writes(&self) -> bool {
@@ -263,13 +269,6 @@ impl TestSpec {
             wait: self.recovery,
             is_bound: self.options.recovery.is_some() || self.target.store().is_some(),
         }
-    }
-
-    /// Whether the cluster file declares a shared endpoint, so that it is unknown which node gets a request. False for a file
-    /// that merely repeats one endpoint: a user's client may route by the nodes' names, and `--min-availability` counts by them.
-    pub(crate) fn hides_nodes(&self) -> bool {
-        let shared = self.target.cluster().and_then(|file| file.shared_endpoint.as_ref());
-        shared.is_some_and(|shared| shared.is_declared)
     }
 
     /// Whether the user tests their own DynamoDB server with the command `test`, and has chosen no workload.

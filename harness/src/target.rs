@@ -120,7 +120,7 @@ impl System {
     pub(crate) fn route(&self, spec: &TestSpec) -> Route {
         match self.own_cluster().and_then(|cluster| cluster.leader.clone()) {
             Some(leader) => Route::Leader(leader),
-            None if spec.hides_nodes() => Route::Shared,
+            None if spec.target.hides_nodes() => Route::Shared,
             None => Route::EachNode,
         }
     }

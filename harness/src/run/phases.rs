@@ -338,7 +338,7 @@ impl Run {
     fn note_pacing(&mut self, mut pacing: Pacing, scene: &Scene<'_>) {
         (pacing.first_reader, pacing.session_step) = self.numbering(scene);
         pacing.deliberate_clients = burst::deliberate_clients(&self.spec);
-        pacing.has_shared_endpoint = self.spec.hides_nodes();
+        pacing.has_shared_endpoint = self.spec.target.hides_nodes();
         self.test.pacing = Some(pacing);
     }
 

@@ -171,7 +171,7 @@ impl Run {
             min_ok: spec.min_ok(),
             races: spec.load.concurrency > 1 && self.driver.as_ref().is_some_and(|driver| driver.races()),
             has_rate: spec.load.rate.is_some(),
-            has_readers: readers::clients(spec) > 0 && !spec.hides_nodes(),
+            has_readers: readers::clients(spec) > 0 && !spec.target.hides_nodes(),
             must_serve_final_reads: nodes.must_serve_final_reads && spec.client.is_none() && had_time,
             cut: self.cut(),
             alarm: self.course.alarm.clone(),

@@ -134,7 +134,7 @@ fn resolve(options: &TestOptions, linked: Option<&Linked>) -> anyhow::Result<Tes
     planner::choose(&mut spec)?;
     planner::enable_crash_points(&mut spec);
     // Spending caps reserve nothing for the reads of checkpoints.
-    spec.has_checkpoints = spec.faults.scenarios.is_some() && spec.load.caps == [None; 3];
+    spec.has_checkpoints = spec.faults.scenarios.is_some() && !spec.load.is_capped();
     Ok(spec)
 }
 

@@ -79,15 +79,20 @@ impl Target {
     }
 
     pub(super) fn deployment(&self) -> Deployment {
-        let is_shared =
-            |file: &ClusterFile| file.shared_endpoint.as_ref().is_some_and(|shared| shared.is_declared);
-        if self.cluster().is_some_and(|file| is_shared(file) || !file.backends().is_empty()) {
+        if self.hides_nodes() || self.cluster().is_some_and(|file| !file.backends().is_empty()) {
             Deployment::Hidden
         } else if self.is_ours() || self.endpoints().is_some_and(|endpoints| !endpoints.is_remote()) {
             Deployment::OneHost
         } else {
             Deployment::SeveralHosts
         }
+    }
+
+    /// Whether the cluster file declares a shared endpoint, so that it is unknown which node gets a request. False for a file
+    /// that merely repeats one endpoint: a user's client may route by the nodes' names, and `--min-availability` counts by them.
+    pub(crate) fn hides_nodes(&self) -> bool {
+        let shared = self.cluster().and_then(|file| file.shared_endpoint.as_ref());
+        shared.is_some_and(|shared| shared.is_declared)
     }
 
     /// The default of `--max-lag`: `recovery` for the bundled store, and the same but at least `CLUSTER_LAG` for a cluster that

@@ -150,7 +150,7 @@ fn check(options: &WatchOptions, spec: &TestSpec) -> anyhow::Result<()> {
             spec.promise
         );
     }
-    if spec.load.caps != [None; 3] {
+    if spec.load.is_capped() {
         bail!(
             "a watch has hourly caps: use --max-requests-per-hour, --max-write-units-per-hour or --max-read-units-per-hour"
         );

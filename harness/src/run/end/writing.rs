@@ -63,7 +63,8 @@ impl Ending {
         let Some(Exchanges { log, secrets }) = self.context.exchanges.take() else { return Ok(None) };
         let loaded = self.loaded;
         let results = self.results(judgement);
-        let nodes = crate::target::destinations(self.context.spec.hides_nodes(), self.run.test.nodes.clone());
+        let nodes =
+            crate::target::destinations(self.context.spec.target.hides_nodes(), self.run.test.nodes.clone());
         let step = move || {
             let events = loaded.recording.around(&results)?;
             let operations = pair(&events).map_err(|error| error.to_string())?;

@@ -76,11 +76,7 @@ impl Settings {
         Self {
             clients: if spec.faults.kinds.is_empty() { 0 } else { clients },
             // Caps reserve no final reads for witness keys.
-            witnesses: if spec.faults.scenarios.is_some() && spec.load.caps == [None; 3] {
-                clients
-            } else {
-                0
-            },
+            witnesses: if spec.faults.scenarios.is_some() && !spec.load.is_capped() { clients } else { 0 },
             others: surge::clients(spec) + noise::clients(spec),
             readers: readers::clients(spec) + followers::clients(spec),
             notice: NOTICE.min(spec.load.timeout / 4),

@@ -45,7 +45,7 @@ const SHORTEST_NS: u64 = 500_000_000;
 pub(crate) fn clients(spec: &TestSpec) -> usize {
     let has_readers =
         spec.target.cluster().is_some() && spec.faults.kinds.iter().any(|kind| hits_nodes(kind));
-    let endpoints = if spec.hides_nodes() { 1 } else { spec.target.nodes().len() };
+    let endpoints = if spec.target.hides_nodes() { 1 } else { spec.target.nodes().len() };
     if has_readers { endpoints } else { 0 }
 }
 

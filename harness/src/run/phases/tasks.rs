@@ -151,7 +151,7 @@ impl Run {
         );
         load.require(self.minimums(scene));
         load.confine(self.spec.target.regions());
-        if self.spec.load.caps != [None; 3] {
+        if self.spec.load.is_capped() {
             load.note_cap();
         }
         if Durability::is_needed(self.spec.workload.model, &self.spec.promise) {
