@@ -23,7 +23,6 @@ use growler_checker::history::Event;
 
 use super::held_events::{Entry, HeldEvents, Hold, PADDING};
 use crate::text::advice;
-use crate::text::redaction::known::{has_secret_data, mask_data};
 
 /// The longest time that an event stays in memory only, while the disk keeps up.
 const FLUSH_EVERY: Duration = Duration::from_millis(20);
@@ -269,7 +268,7 @@ impl Shared {
             return;
         }
         let before = state.buffer.len();
-        if let Err(e) = append_event(&mut state.buffer, event) {
+        if let Err(e) = serde_json::to_writer(&mut state.buffer, event) {
             state.buffer.truncate(before);
             return self.fail(state, RecordError::Event(e.to_string()));
         }
@@ -345,27 +344,11 @@ impl Shared {
     }
 }
 
-/// Appends an event as JSON, without the secrets in its value.
-fn append_event(buffer: &mut Vec<u8>, event: &Event) -> serde_json::Result<()> {
-    let start = buffer.len();
-    serde_json::to_writer(&mut *buffer, event)?;
-    if !has_secret_data(&buffer[start..]) {
-        return Ok(());
-    }
-
-    let mut event = event.clone();
-    mask_data(&mut event.value);
-    buffer.truncate(start);
-    serde_json::to_writer(buffer, &event)
-}
-
 /// Overwrites each byte range of the file, which holds a provisional line, with its amended event, padded with spaces.
 fn amend_lines(sink: &mut dyn Sink, amendments: &[(Range<u64>, Event)]) -> io::Result<()> {
     for (range, event) in amendments {
-        let mut amended = Vec::new();
-        append_event(&mut amended, event)?;
         let mut line = vec![b' '; (range.end - range.start) as usize];
-        line.as_mut_slice().write_all(&amended)?;
+        serde_json::to_writer(line.as_mut_slice(), event)?;
         sink.overwrite(range.start, &line)?;
     }
     Ok(())

@@ -9,9 +9,9 @@ use growler_checker::history::{CausalContext, Event, EventType, Name, Timestamp}
 pub(super) struct OwedVersions {
     writes: Vec<Write>,
     /// The contexts that the open deletes were sent with, by their sessions.
-    contexts: Vec<(u64, CausalContext)>,
-    /// Whether a delete timed out, and may have replaced any version.
-    may_be_deleted: bool,
+    open: Vec<(u64, CausalContext)>,
+    /// The contexts of the deletes that timed out. None for one that may have replaced any version.
+    timed_out: Vec<Option<CausalContext>>,
 }
 
 #[derive(Debug)]
@@ -19,21 +19,24 @@ struct Write {
     actor: Name,
     counter: u64,
     clock: CausalContext,
+    /// What a delete was sent with. The siblings that it does not cover survive, although `clock` covers them.
+    context: Option<CausalContext>,
     timestamp: Option<Timestamp>,
-    may_delete: bool,
+    is_delete: bool,
 }
 
 impl Write {
     /// None unless the completion has a dot and a clock.
-    fn of(completion: &Event) -> Option<Self> {
+    fn of(completion: &Event, context: Option<CausalContext>) -> Option<Self> {
         let extra = completion.extra();
         let (actor, counter) = extra.version.as_ref()?.as_str()?.rsplit_once(':')?;
         Some(Self {
             actor: actor.into(),
             counter: counter.parse().ok()?,
             clock: extra.context.clone()?,
+            context,
             timestamp: extra.timestamp.clone(),
-            may_delete: may_delete(completion),
+            is_delete: is_delete(completion),
         })
     }
 
@@ -48,7 +51,7 @@ impl Write {
     }
 
     fn replaces(&self, other: &Self, is_lww: bool) -> bool {
-        other.is_in(Some(&self.clock), self.timestamp.as_ref(), is_lww)
+        other.is_in(self.context.as_ref().or(Some(&self.clock)), self.timestamp.as_ref(), is_lww)
     }
 
     fn shares_an_actor(&self, clock: Option<&CausalContext>) -> bool {
@@ -61,25 +64,23 @@ impl OwedVersions {
     /// Takes an event of a write or a delete.
     pub(super) fn update(&mut self, event: &Event, is_lww: bool) {
         let Some(session) = event.session() else { return };
-        let context = self.contexts.extract_if(.., |(other, _)| *other == session).next();
+        let open =
+            self.open.extract_if(.., |(other, _)| *other == session).next().map(|(_, context)| context);
+        let context = event.extra().sent.clone().or(open).filter(|_| is_delete(event));
         match event.kind {
-            EventType::Invoke if may_delete(event) => {
-                self.contexts.extend(event.extra().context.clone().map(|context| (session, context)));
+            EventType::Invoke if is_delete(event) => {
+                self.open.extend(event.extra().context.clone().map(|context| (session, context)));
             }
-            EventType::Ok => self.extend(Write::of(event), is_lww),
-            EventType::Info if may_delete(event) => {
-                let context = event.extra().sent.as_ref().or(context.as_ref().map(|(_, context)| context));
-                self.writes.retain(|write| !write.is_covered_by(context));
-                self.may_be_deleted |= context.is_none() || is_lww;
-            }
+            EventType::Ok => self.extend(Write::of(event, context), is_lww),
+            EventType::Info if is_delete(event) => self.timed_out.push(context.filter(|_| !is_lww)),
             _ => {}
         }
     }
 
     fn extend(&mut self, write: Option<Write>, is_lww: bool) {
         let Some(write) = write else { return };
-        // A write replaces what its clock covers even if its own timestamp is lower, so that comes first.
-        self.writes.retain(|other| !other.is_covered_by(Some(&write.clock)));
+        // A write replaces what it covers even if its own timestamp is lower, so that comes first.
+        self.writes.retain(|other| !write.replaces(other, false));
         if !self.writes.iter().any(|other| other.replaces(&write, is_lww)) {
             self.writes.retain(|other| !write.replaces(other, is_lww));
             self.writes.push(write);
@@ -91,8 +92,11 @@ impl OwedVersions {
         let extra = read.extra();
         let clock = extra.context.as_ref();
         // A store forgets a deleted key with its whole clock, and its actors then begin new epochs.
+        let may_be_deleted = |write: &Write| {
+            self.timed_out.iter().any(|context| context.is_none() || write.is_covered_by(context.as_ref()))
+        };
         let may_be_forgotten =
-            |write: &Write| (write.may_delete || self.may_be_deleted) && !write.shares_an_actor(clock);
+            |write: &Write| (write.is_delete || may_be_deleted(write)) && !write.shares_an_actor(clock);
         let is_missing = |write: &&Write| {
             !write.is_in(clock, extra.timestamp.as_ref(), is_lww) && !may_be_forgotten(write)
         };
@@ -100,9 +104,8 @@ impl OwedVersions {
     }
 }
 
-/// A set that has been emptied may be no item at all.
-fn may_delete(event: &Event) -> bool {
-    event.f == "remove" || (event.f == "write" && event.value.is_null())
+fn is_delete(event: &Event) -> bool {
+    event.f == "write" && event.value.is_null()
 }
 
 fn entries(clock: Option<&CausalContext>) -> &[(Name, u64)] {
@@ -155,6 +158,9 @@ mod tests {
             (vec![delete("b:1@30", &[])], nothing(), [1, 0]),
             (vec![delete("a:2@30", &[]), put("c:1@40", &[])], nothing(), [1, 1]),
             (vec![delete("a:2@30", &[]), put("c:1@40", &[])], put("c:1@40", &[]), [0, 0]),
+            (vec![sent(&["b:1"]), delete("b:2@10", &["a:1"])], nothing(), [1, 1]),
+            (vec![Event { f: "remove".into(), ..put("f:1@30", &[]) }], put("a:1@20", &[]), [1, 1]),
+            (vec![sent(&["b:1"]), timeout(), put("b:1@30", &["a:1"])], nothing(), [0, 0]),
             (vec![timeout()], nothing(), [0, 0]),
             (vec![sent(&["a:1"]), timeout()], nothing(), [0, 0]),
             (vec![sent(&["b:1"]), timeout()], nothing(), [1, 0]),
