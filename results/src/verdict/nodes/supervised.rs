@@ -50,6 +50,9 @@ impl End<'_> {
         if actions.iter().any(|action| matches!(action, Action::DiskErrors | Action::Corruption)) {
             return Judgement::Allowed(clause);
         }
+        if **cause == EndCause::Brief && actions.iter().any(|action| matches!(action, Action::Join)) {
+            return Judgement::Note(format!("lost its process `{program}` before it had joined"));
+        }
 
         match (self.occasion(&actions, log), self.doubt()) {
             (Some(occasion), Some(doubt)) => {
@@ -73,7 +76,7 @@ impl End<'_> {
     fn doubt(&self) -> Option<&'static str> {
         match self.cause {
             EndCause::Unknown => Some("only Linux 6.15 or later can tell whether that crashed"),
-            EndCause::Brief => Some("that lived too briefly to tell a crash from a failed start"),
+            EndCause::Brief => Some("one of its processes ended too soon to rule out a crash"),
             EndCause::Crash(_) | EndCause::Failure(_) | EndCause::Killed(_) | EndCause::Exit => None,
         }
     }

@@ -95,7 +95,10 @@ fn a_brief_life_prevents_a_pass_unless_a_fault_explains_it() {
     let [end, _] = ends(&EndCause::Brief);
     let quiet = Story::new(Local).with(end);
     assert_eq!(quiet.outcome(), UNKNOWN);
-    assert!(quiet.results().reasons[0].text.contains("lived too briefly"));
+    assert!(quiet.results().reasons[0].text.contains("too soon to rule out a crash"));
+
+    let starting = quiet.clone().with(intervention("n1", Action::Join, 40, Some(50)));
+    assert!(starting.results().checks["crashes"].unchecked.is_none());
 
     let recovering = quiet.fault(30, Reach::Cluster);
     assert_eq!(recovering.outcome(), PASS);
