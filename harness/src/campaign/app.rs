@@ -140,7 +140,7 @@ impl AppTest {
 
         let kept: Vec<_> = self.gate.allowed.iter().filter_map(Allowance::table).collect();
         let survey = Survey::of([&first.journal.calls, &second.journal.calls], &kept, &|name| {
-            crate::spec::redacted(name) != name
+            growler_results::text::secrets::redacted_name(name) != name
         });
         runner.precedent = Precedent::Names(Arc::clone(&survey.names));
         if let Some(clean) = &mut file.baseline {

@@ -8,7 +8,7 @@ use clap::{Args, value_parser};
 use growler_results::files::app::AppFile;
 use growler_results::files::schema::Versioned;
 use growler_results::files::test_file::command_line;
-use growler_results::text::redaction::supplied::redacted_arguments;
+use growler_results::text::secrets::redacted_command;
 use growler_results::verdict::Verdict;
 use growler_results::views::app::AppFolder;
 use growler_results::views::summary::data::Summary;
@@ -18,7 +18,6 @@ use serde_json::json;
 use crate::campaign::app::Replay;
 use crate::campaign::shrink::{Original, Session, Source, shows};
 use crate::error::{Blame, CommandError};
-use crate::spec::redacted;
 use crate::terminal::{layout, print, print_json, print_lines, print_verdict, say, warn};
 
 const EXAMPLES: &str = "Examples:
@@ -135,8 +134,7 @@ impl ReplayCommand {
             return Err(anyhow!("--without is not for the test of an application")).usage();
         }
         let replay = Replay::of(file, self.finding, source.anomaly.as_deref(), &source.overrides).usage()?;
-        let arguments = redacted_arguments(&replay.application.command);
-        let command: Vec<String> = arguments.iter().map(|argument| redacted(argument)).collect();
+        let command = redacted_command(&replay.application.command);
         let set_up = replay.application.set_up.as_ref().map(|script| format!("{script}; then "));
         let commands = format!("{}{}", set_up.as_deref().unwrap_or_default(), command.join(" "));
         if self.dry_run && !source.json {

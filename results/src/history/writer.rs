@@ -19,10 +19,11 @@ use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
-use growler_checker::history::Event;
+use growler_checker::history::{Event, EventType};
 
 use super::held_events::{Entry, HeldEvents, Hold, PADDING};
 use crate::text::advice;
+use crate::text::redaction::leaked::Leaks;
 
 /// The longest time that an event stays in memory only, while the disk keeps up.
 const FLUSH_EVERY: Duration = Duration::from_millis(20);
@@ -110,8 +111,9 @@ struct State {
     /// Complete lines that are not yet written.
     buffer: Vec<u8>,
     held: HeldEvents,
-    /// Amended events, each with the byte range of the provisional line that it has yet to replace.
-    amendments: Vec<(Range<u64>, Event)>,
+    /// Amended lines, each with the byte range of the provisional line that it has yet to replace.
+    amendments: Vec<(Range<u64>, Vec<u8>)>,
+    leaks: Leaks,
     next_index: u64,
     last_time: u64,
     ended: bool,
@@ -179,8 +181,13 @@ impl Recorder {
         if let Some(entry) = state.held.find(index) {
             amend(&mut entry.event);
             entry.hold = Hold::Nothing;
-            let amendment = entry.provisional.take().map(|range| (range, entry.event.clone()));
-            state.amendments.extend(amendment);
+            if let Some((range, event)) = entry.provisional.take().map(|range| (range, entry.event.clone())) {
+                let mut line = Vec::new();
+                match append_event(&mut line, &event, &mut state.leaks) {
+                    Ok(()) => state.amendments.push((range, line)),
+                    Err(e) => self.shared.fail(&mut state, RecordError::Event(e.to_string())),
+                }
+            }
         }
 
         let mut released = Vec::new();
@@ -268,7 +275,7 @@ impl Shared {
             return;
         }
         let before = state.buffer.len();
-        if let Err(e) = serde_json::to_writer(&mut state.buffer, event) {
+        if let Err(e) = append_event(&mut state.buffer, event, &mut state.leaks) {
             state.buffer.truncate(before);
             return self.fail(state, RecordError::Event(e.to_string()));
         }
@@ -344,11 +351,21 @@ impl Shared {
     }
 }
 
-/// Overwrites each byte range of the file, which holds a provisional line, with its amended event, padded with spaces.
-fn amend_lines(sink: &mut dyn Sink, amendments: &[(Range<u64>, Event)]) -> io::Result<()> {
-    for (range, event) in amendments {
+/// Appends an event as JSON, without the secrets that a server has leaked.
+fn append_event(buffer: &mut Vec<u8>, event: &Event, leaks: &mut Leaks) -> serde_json::Result<()> {
+    let start = buffer.len();
+    serde_json::to_writer(&mut *buffer, event)?;
+    if let Some(redacted) = leaks.redact(&buffer[start..], event.kind == EventType::Ok) {
+        buffer.splice(start.., redacted.into_bytes());
+    }
+    Ok(())
+}
+
+/// Overwrites each byte range of the file, which holds a provisional line, with its amended one, padded with spaces.
+fn amend_lines(sink: &mut dyn Sink, amendments: &[(Range<u64>, Vec<u8>)]) -> io::Result<()> {
+    for (range, amended) in amendments {
         let mut line = vec![b' '; (range.end - range.start) as usize];
-        serde_json::to_writer(line.as_mut_slice(), event)?;
+        line.as_mut_slice().write_all(amended)?;
         sink.overwrite(range.start, &line)?;
     }
     Ok(())
@@ -409,63 +426,4 @@ impl Drop for WriterThread {
 }
 
 #[cfg(test)]
-mod tests {
-    use std::sync::atomic::AtomicU64;
-
-    use growler_checker::history::{EventType, Process};
-    use serde_json::Value;
-
-    use super::*;
-
-    /// A disk with a fixed capacity.
-    #[derive(Clone)]
-    struct Disk {
-        bytes: Arc<Mutex<Vec<u8>>>,
-        room: usize,
-    }
-
-    impl Sink for Disk {
-        fn overwrite(&mut self, _: u64, _: &[u8]) -> io::Result<()> {
-            Err(io::ErrorKind::Unsupported.into())
-        }
-        fn append(&mut self, bytes: &[u8]) -> io::Result<usize> {
-            let mut disk = self.bytes.lock().unwrap();
-            match bytes.len().min(self.room - disk.len()).min(1000) {
-                0 => Err(io::ErrorKind::StorageFull.into()),
-                n => disk.write(&bytes[..n]),
-            }
-        }
-        fn cut(&mut self, len: u64) -> io::Result<()> {
-            self.bytes.lock().unwrap().truncate(usize::try_from(len).unwrap());
-            Ok(())
-        }
-        fn sync(&mut self) -> io::Result<()> {
-            Ok(())
-        }
-    }
-
-    #[test]
-    fn a_full_disk_shows_at_once_and_leaves_whole_lines() {
-        let disk = Disk { bytes: Arc::default(), room: 5_432 };
-        let clock = AtomicU64::new(0);
-        let clock = Box::new(move || clock.fetch_add(1, Ordering::Relaxed));
-        let recorder = Recorder::start(Path::new("history.jsonl"), Box::new(disk.clone()), clock).unwrap();
-        let mut recorded = 0u64;
-        while recorder.failure().is_none() {
-            let event = Event::new(Process::Client(0), EventType::Invoke, "read", Value::Null);
-            assert_eq!(recorder.record(event).index, recorded);
-            recorded += 1;
-        }
-        let failure = recorder.finish().unwrap_err();
-        assert!(failure.to_string().contains("free some space"), "{failure}");
-        let bytes = disk.bytes.lock().unwrap();
-        assert!(bytes.len() > 5_000 && bytes.ends_with(b"}\n"));
-        let events: Vec<Event> =
-            bytes.split(|&b| b == b'\n').filter_map(|line| serde_json::from_slice(line).ok()).collect();
-        assert!(events.iter().enumerate().all(|(i, e)| e.index == i as u64), "a prefix, without a hole");
-        assert_eq!(
-            recorder.shared.lock().written,
-            Written { events: events.len() as u64, bytes: bytes.len() as u64 }
-        );
-    }
-}
+mod tests;

@@ -9,14 +9,15 @@
 //! |---|---|---|---|
 //! | distinctive, such as `Xk9#p` or `hunter2` | everywhere | everywhere | everywhere |
 //! | a lower-case word or a number of 6 to 12 characters | as a word | as a word, but not in a file's name | from 8 characters, as a word of a sentence |
-//! | shorter, such as `abc12`, `test` or `1` | as a word, but not in `127.0.0.1` or `test.py` | likewise | never |
+//! | shorter, such as `abc12`, `test` or `1` | as a word, but not in `127.0.0.1` or `test.py` | likewise, but not in `npm test` | never |
 //!
 //! So output must pass through [`known::masked_output`] where it enters a message or a file. What growler decides by, such as
-//! `alarms` and log probes, is never redacted. The values of a history lose only distinctive secrets.
+//! `alarms` and log probes, is never redacted. A history loses only the secrets that a server has [`leaked`].
 
 pub mod known;
+pub(crate) mod leaked;
 pub mod names;
-mod occurrence;
+pub(super) mod occurrence;
 mod rarity;
 mod spelling;
 pub mod stream;

@@ -2,6 +2,7 @@
 
 use std::ops::Range;
 
+use crate::text::redaction::occurrence::is_runner;
 use crate::text::redaction::{known, names, supplied};
 use crate::text::visible::without_secrets;
 
@@ -13,8 +14,27 @@ pub const REDACTED: &str = supplied::MARK;
 #[must_use]
 pub fn redacted(text: &str) -> String {
     // Registered secrets are redacted first, because only their values show for certain where a secret ends.
-    let text = known::masked_command(text);
-    without_secrets(&supplied::replaced(&text, values(&text)))
+    without_supplied(&known::masked_command(text))
+}
+
+/// Like [`redacted`], for a program and its arguments.
+#[must_use]
+pub fn redacted_command(words: &[String]) -> Vec<String> {
+    let words = supplied::redacted_arguments(words);
+    let follows_runner = |at: usize| at > 0 && is_runner(&words[at - 1]);
+    let redact =
+        |(at, word): (usize, &String)| if follows_runner(at) { redacted_name(word) } else { redacted(word) };
+    words.iter().enumerate().map(redact).collect()
+}
+
+/// Like [`redacted`], for a name by which growler finds a table or a file again. A short word or number stays.
+#[must_use]
+pub fn redacted_name(name: &str) -> String {
+    without_supplied(&known::masked_name(name))
+}
+
+fn without_supplied(text: &str) -> String {
+    without_secrets(&supplied::replaced(text, values(text)))
 }
 
 /// Whether the name alone shows that an option or variable holds a secret, as `password`, `DB_PASS` and `apiKey` do.
@@ -55,6 +75,7 @@ mod tests {
         ] {
             assert_eq!(redacted(command), stored);
         }
+        assert_eq!(redacted_command(&["c", "--token", "a b"].map(String::from)), ["c", "--token", REDACTED]);
         for command in [
             "TOKEN=$T c --password-file f --no-password --verbose",
             "python3 token.py secret x",

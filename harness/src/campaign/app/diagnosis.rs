@@ -10,7 +10,7 @@ mod tests;
 use std::collections::HashSet;
 
 use growler_results::files::app::{AppFailure, CommandResult, ReportedTest, TestOutcome};
-use growler_results::text::redaction::known::masked_test_name;
+use growler_results::text::redaction::known::masked_name;
 
 use self::frames::{Frame, stack};
 use self::messages::{ends_section, error_message, final_lines, first_lines, heading};
@@ -73,7 +73,7 @@ pub(super) fn list_failures<'f>(
 pub(super) fn test_report(tests: &[ReportedTest], has_failed: bool, secrets: &Secrets) -> TestReport {
     let mut report = TestReport::default();
     for (test, TestName { full, short }) in tests.iter().zip(TestName::of_all(tests)) {
-        let name = TestName { full: masked_test_name(&full).into(), short: masked_test_name(&short).into() };
+        let name = TestName { full: masked_name(&full).into(), short: masked_name(&short).into() };
         match &test.outcome {
             TestOutcome::Failed { message, trace } if has_failed => {
                 report.failure_order.push(name.clone());

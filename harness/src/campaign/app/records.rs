@@ -8,7 +8,7 @@ use anyhow::Context;
 use growler_results::files::app::{
     AppFailure, AppFile, AppFinding, CallFilter, DeviationRecord, ExchangeRecord, FixedNames, RuleScope,
 };
-use growler_results::text::redaction::supplied::redacted_arguments;
+use growler_results::text::secrets::redacted_command;
 use growler_workloads::deviation::{Effect, Exchange, Fields, Filter, Names, Precedent, Rule, Shape};
 use serde_json::Value;
 
@@ -27,9 +27,8 @@ const BODY_CHARS: usize = 4_000;
 
 /// A file that describes only the application.
 pub(super) fn description(application: &Application) -> AppFile {
-    let redact = |text: &String| redacted(text);
-    let command: Vec<_> = redacted_arguments(&application.command).iter().map(redact).collect();
-    let set_up = application.set_up.as_ref().map(redact);
+    let command = redacted_command(&application.command);
+    let set_up = application.set_up.as_deref().map(redacted);
     AppFile {
         redacted: command != application.command || set_up != application.set_up,
         command,

@@ -18,7 +18,7 @@ use growler_nemesis::process::listeners::expect_listeners;
 use growler_nemesis::process::{LocalProcesses, NodeCommand};
 use growler_plan::NodeName;
 use growler_plan::site::mask_paths_with;
-use growler_results::text::secrets::redacted;
+use growler_results::text::secrets::redacted_name;
 
 use crate::mechanism::Mechanism;
 
@@ -60,7 +60,7 @@ impl Sandbox {
                 Mechanism::Clocks => ProcessClocks::create(nodes).map(|clocks| sandbox.clocks = Some(clocks)),
                 Mechanism::Disks => {
                     // Not as output: a replay finds its crash points by these paths, so a password such as `wal` must stay.
-                    mask_paths_with(redacted);
+                    mask_paths_with(redacted_name);
                     let directories: BTreeMap<_, _> =
                         nodes.iter().map(|node| (node.clone(), data.join(node))).collect_tree();
                     FuseDisks::mount(&directories).map(|disks| sandbox.disks = Some(disks))

@@ -22,7 +22,7 @@ static REGISTERED: RwLock<SecretSet> = RwLock::new(SecretSet(Vec::new()));
 
 /// A set of secrets to redact.
 #[derive(Clone, Default)]
-pub struct SecretSet(Vec<Pattern>);
+pub struct SecretSet(pub(super) Vec<Pattern>);
 
 impl fmt::Debug for SecretSet {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -157,26 +157,10 @@ pub fn masked_command(text: &str) -> Cow<'_, str> {
     masked_in(Source::Command, text)
 }
 
-/// Like [`masked_command`], but a short word or number stays, because it is part of the test's identity.
+/// Like [`masked_command`], for a name by which growler finds a test, a table or a file again. A short word or number stays.
 #[must_use]
-pub fn masked_test_name(name: &str) -> Cow<'_, str> {
-    masked_in(Source::TestName, name)
-}
-
-/// Whether an event's JSON text has a secret that [`mask_data`] redacts.
-pub(crate) fn has_secret_data(json: &[u8]) -> bool {
-    let registered = REGISTERED.read();
-    !registered.0.is_empty() && !registered.ranges(&String::from_utf8_lossy(json), Source::Data).is_empty()
-}
-
-/// Redacts the distinctive secrets in the strings of an operation's value. No workload writes one, so a server has leaked it.
-pub(crate) fn mask_data(value: &mut Value) {
-    match value {
-        Value::String(text) => *text = masked_in(Source::Data, text).into_owned(),
-        Value::Array(elements) => elements.iter_mut().for_each(mask_data),
-        Value::Object(members) => members.values_mut().for_each(mask_data),
-        _ => {}
-    }
+pub fn masked_name(name: &str) -> Cow<'_, str> {
+    masked_in(Source::Name, name)
 }
 
 /// Like [`masked`], for a field that growler reads back. A field that is one plain word or number stays unchanged, because it is a
@@ -215,7 +199,7 @@ pub fn masked_json(json: String) -> String {
 }
 
 /// Replaces every string in JSON text, in order.
-fn with_strings(json: &str, mut change: impl FnMut(&str) -> Cow<'_, str>) -> String {
+pub(super) fn with_strings(json: &str, mut change: impl FnMut(&str) -> Cow<'_, str>) -> String {
     let mut kept = String::with_capacity(json.len());
     let mut rest = json;
     while let Some(start) = rest.find('"') {
@@ -258,7 +242,7 @@ mod tests {
             ),
             ("secret", "secret secret.py", ["# #.py", "# secret.py", "secret secret.py"]),
             ("abc12", "c abc12 abc123", ["c # abc123", "c # abc123", "c abc12 abc123"]),
-            ("test", "npm test -ptest", ["npm # -p#", "npm # -p#", "npm test -ptest"]),
+            ("test", "npm test -ptest", ["npm # -p#", "npm test -p#", "npm test -ptest"]),
             ("1", "-n 1 me2:1@h", ["-n # me2:#@h", "-n # me2:#@h", "-n 1 me2:1@h"]),
         ] {
             assert_eq!(
@@ -269,10 +253,12 @@ mod tests {
     }
 
     #[test]
-    fn a_short_word_stays_in_data_and_in_the_name_of_a_test() {
-        assert_eq!(redacted("1", Source::TestName, "retries 1 time"), "retries 1 time");
-        assert_eq!(redacted("postgres", Source::Data, "as postgres"), "as postgres");
-        assert_eq!(redacted("hunter2", Source::Data, "as hunter2"), "as #");
+    fn a_short_word_stays_in_a_name_and_as_a_subcommand() {
+        assert_eq!(redacted("1", Source::Name, "retries 1 time"), "retries 1 time");
+        for command in ["npm test", "cd a && /bin/cargo test -q", "npm run test"] {
+            assert_eq!(redacted("test", Source::Command, command), command);
+        }
+        assert_eq!(redacted("test", Source::Command, "./login admin test"), "./login admin #");
     }
 
     #[test]

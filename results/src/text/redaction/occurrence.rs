@@ -15,6 +15,12 @@ const SEPARATORS: [char; 5] = ['/', '.', '-', '_', '+'];
 
 const SCRIPT_EXTENSIONS: [&str; 8] = ["py", "js", "mjs", "ts", "sh", "rb", "go", "jar"];
 
+/// The words after which a command names a task or a time, as in `npm test`. To hide that word would only reveal the password.
+const RUNNERS: [&str; 14] = [
+    "npm", "pnpm", "yarn", "bun", "deno", "cargo", "go", "make", "mvn", "gradle", "gradlew", "dotnet", "run",
+    "sleep",
+];
+
 /// What growler reads in errors and in the output of tests. A password that is one of these words must not change what they mean.
 const PHRASES: [&str; 24] = [
     "condition-failed",
@@ -48,12 +54,10 @@ const PHRASES: [&str; 24] = [
 pub(super) enum Source {
     /// Growler's own sentences, keys and values.
     Own,
-    /// The values of a history, which decide the verdict.
-    Data,
     /// A user's command or URL, which `replay` may run again.
     Command,
-    /// The name of a user's test, which must stay the same from run to run.
-    TestName,
+    /// The name of a user's test, table or file, which must stay the same from run to run.
+    Name,
     /// What another program printed or responded.
     Output,
 }
@@ -61,11 +65,7 @@ pub(super) enum Source {
 impl Source {
     /// Whether `secret` is ever redacted in such text.
     pub(super) fn hides(self, secret: &str) -> bool {
-        match self {
-            Self::Data => is_distinctive(secret),
-            Self::Own => secret.len() >= RARE_CHARS_MIN || is_distinctive(secret),
-            Self::Command | Self::TestName | Self::Output => true,
-        }
+        !matches!(self, Self::Own) || secret.len() >= RARE_CHARS_MIN || is_distinctive(secret)
     }
 
     /// Whether the occurrence of `secret` at `range` of `text` must be redacted.
@@ -83,9 +83,10 @@ impl Source {
             return false;
         }
         match self {
-            Self::Own | Self::Data => !is_in_name(before, after),
-            Self::TestName if is_short(secret) && is_plain(secret) && !is_passed => false,
-            Self::Command | Self::TestName => !is_in_syntax(text, range),
+            Self::Own => !is_in_name(before, after),
+            Self::Name if is_short(secret) && is_plain(secret) && !is_passed => false,
+            Self::Command if is_short(secret) && before.strip_suffix(' ').is_some_and(is_runner) => false,
+            Self::Command | Self::Name => !is_in_syntax(text, range),
             Self::Output => !is_in_phrase(text, range),
         }
     }
@@ -96,6 +97,11 @@ fn follows_password_option(before: &str) -> bool {
     let option = before.strip_suffix(['\'', '"']).unwrap_or(before);
     let option = option.strip_suffix(' ').unwrap_or(option);
     matches!(option.as_bytes(), [.., b' ' | b'\'' | b'"', b'-', b'p' | b'P' | b'a' | b'w'] | [b'-', b'p'])
+}
+
+/// Whether a text ends with one of the [`RUNNERS`].
+pub(crate) fn is_runner(text: &str) -> bool {
+    text.rsplit([' ', '/', '\'', '"', ';']).next().is_some_and(|word| RUNNERS.contains(&word))
 }
 
 /// Whether a text ends with an escape, whose last letter or digit is no part of a word: `\n`, `%3D`, `\u003d` or a colour.

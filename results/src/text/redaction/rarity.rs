@@ -21,8 +21,13 @@ pub(super) fn is_distinctive(secret: &str) -> bool {
     if !is_short(secret) {
         return !is_plain(secret);
     }
+    secret.len() >= 4 && kinds_of_character(secret) >= 3
+}
+
+/// How many a secret has of lower case, upper case, digits and rare punctuation.
+pub(super) fn kinds_of_character(secret: &str) -> usize {
     let kinds: [fn(char) -> bool; 4] = [char::is_lowercase, char::is_uppercase, char::is_numeric, |c| {
         !c.is_alphanumeric() && !":/.-_ ".contains(c)
     }];
-    secret.len() >= 4 && kinds.into_iter().filter(|kind| secret.contains(*kind)).count() >= 3
+    kinds.into_iter().filter(|kind| secret.contains(*kind)).count()
 }

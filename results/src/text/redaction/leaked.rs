@@ -1,0 +1,60 @@
+//! Redacts the secrets that a server returns as data, in the lines of a history.
+//!
+//! The checks compare values, so a secret is redacted in all lines or in none. It counts as *leaked* if a response has it before any
+//! request does. A secret with one kind of character, such as `1234567890123456`, never counts, because workloads write such values.
+
+use std::collections::BTreeMap;
+
+use super::known::{SecretSet, with_registered, with_strings};
+use super::occurrence::Source;
+use super::rarity::{is_distinctive, kinds_of_character};
+use super::supplied::replaced;
+
+/// For each secret that a history has had so far, whether it was leaked.
+#[derive(Default)]
+pub(crate) struct Leaks(BTreeMap<String, bool>);
+
+impl Leaks {
+    /// The next line of the history without leaked secrets, or `None` if it has none.
+    pub(crate) fn redact(&mut self, line: &[u8], is_response: bool) -> Option<String> {
+        with_registered(|secrets| self.redact_among(secrets, line, is_response))
+    }
+
+    fn redact_among(&mut self, secrets: &SecretSet, line: &[u8], is_response: bool) -> Option<String> {
+        let line = str::from_utf8(line).ok()?;
+        let leaked = secrets.0.iter().filter(|pattern| {
+            let secret = &pattern.secret;
+            is_distinctive(secret)
+                && kinds_of_character(secret) > 1
+                && !pattern.find(line).is_empty()
+                && *self.0.entry(secret.clone()).or_insert(is_response)
+        });
+        let leaked = SecretSet(leaked.cloned().collect());
+        (!leaked.0.is_empty())
+            .then(|| with_strings(line, |text| replaced(text, leaked.ranges(text, Source::Own))))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_secret_is_redacted_in_all_lines_or_in_none() {
+        // The secret; whether the first line with it is a response; whether it is redacted.
+        for (secret, begins_in_response, is_redacted) in [
+            ("hunter2", true, true),
+            ("hunter2", false, false),
+            ("1234567890123456", true, false),
+            ("postgres", true, false),
+        ] {
+            let (mut secrets, mut leaks) = (SecretSet::default(), Leaks::default());
+            secrets.add(secret);
+            let line = format!(r#"{{"value":{{"{secret}":["as {secret}"]}}}}"#);
+            for is_response in [begins_in_response, !begins_in_response] {
+                let redacted = leaks.redact_among(&secrets, line.as_bytes(), is_response);
+                assert_eq!(redacted, is_redacted.then(|| line.replace(secret, "REDACTED")), "{secret}");
+            }
+        }
+    }
+}
