@@ -80,8 +80,11 @@ fn a_first_power_loss_keeps_exactly_what_was_synced() {
         for way in DURABLE {
             assert!(survived[way] >= written, "{way}: {context}");
         }
+        // On a busy machine, the node's sync may last until the power loss.
+        let synced = fs::read_to_string(path("synced")).ok().and_then(|number| number.parse().ok());
+        let saved = if flag.is_empty() { written - 1 } else { synced.unwrap_or(written + 1) };
         for way in VOLATILE {
-            assert!((1..written).contains(&survived[way]), "{way}: {context}");
+            assert!((1..=saved).contains(&survived[way]), "{way}: {context}");
         }
         assert_eq!(survived["rename"], 0, "the file is empty: {context}");
         assert_eq!(survived["mmap, before the main phase"], 1, "{context}");

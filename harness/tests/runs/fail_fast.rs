@@ -16,7 +16,8 @@ fn fail_fast(out: &Path, arguments: &[&str]) -> TestRun {
 fn a_planted_bug_ends_the_run_early_and_the_whole_check_proves_it() {
     let out = tempfile::tempdir().unwrap();
     let bug = ["--bug", "condition-ignored", "--workload", "cas-register", "--faults", "partition"];
-    let output = fail_fast(out.path(), &bug).options("--nodes 3 --time 60s").output();
+    // A plan has later faults to skip whenever the run stops. Between two scenarios there are none.
+    let output = fail_fast(out.path(), &bug).options("--nodes 3 --plan random --time 600s").output();
     let verdict: Value = serde_json::from_str(&stdout(&output)).unwrap();
     assert_eq!(code(output.status), 1, "{verdict:#}");
     let told = stderr(&output);

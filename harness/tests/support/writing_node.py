@@ -1,7 +1,7 @@
 """A node that writes a counter in every way, each to its own file: `writing_node.py DATA REPORTS PORT [sync|syncfs]`.
 
 At its first start it writes 1, and then keeps counting. REPORTS/written has the last number that every way has completed.
-When REPORTS/go appears, it writes two more files once, and makes the given call.
+When REPORTS/go appears, it writes two more files once, and makes the given call. REPORTS/synced has the number at its end.
 At its second start it writes what each file holds to REPORTS/survived.json.
 """
 import ctypes
@@ -122,6 +122,7 @@ def sync_disk():
         os.sync()
     elif calls == ["syncfs"]:
         assert libc.syncfs(os.open(data, os.O_RDONLY)) == 0
+    (reports / "synced").write_text(str(number))
 
 
 progress = os.open(reports / "written", os.O_WRONLY | os.O_CREAT)
