@@ -159,7 +159,7 @@ fn a_secret_variable_is_not_stored_and_a_replay_asks_for_it() {
     assert!(cluster.test(0, "--dry-run --var db_password=hunter2").contains("honest REDACTED"));
     let replay = "replay runs/latest --allow-commands --dry-run";
     assert!(cluster.growler(254, replay).contains("-- --var db_password=VALUE"));
-    assert!(cluster.growler(0, &format!("{replay} -- --var db_password=x")).contains("mode=x"));
+    assert!(cluster.growler(0, &format!("{replay} -- --var db_password=other")).contains("mode=x"));
 }
 
 #[test]
