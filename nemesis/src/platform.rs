@@ -33,6 +33,7 @@ use crate::cluster::ProcessState;
 pub(crate) const IS_LINUX: bool = cfg!(target_os = "linux");
 
 /// An entry of the kernel's table of processes.
+#[derive(Debug)]
 pub(crate) struct Stat {
     pub(crate) pid: Pid,
     pub(crate) parent: Pid,
@@ -41,6 +42,10 @@ pub(crate) struct Stat {
     pub(crate) exited: bool,
     /// In the system's own unit. It tells the process from a later one with its id.
     pub(crate) started: u64,
+    /// Its minor page faults. Only Linux counts them.
+    pub(crate) own_faults: u64,
+    /// Those of all the descendants that were reaped.
+    pub(crate) reaped_faults: u64,
 }
 
 /// The members of a process group, and all their descendants.

@@ -2,6 +2,7 @@
 //! can die and be restarted while the node's main process lives on.
 
 mod candidates;
+mod lineage;
 
 use std::collections::BTreeSet;
 use std::os::unix::process::ExitStatusExt;
@@ -14,6 +15,7 @@ use procfs_core::net::{TcpNetEntry, TcpState};
 use serde::{Deserialize, Serialize};
 
 use self::candidates::Candidates;
+use self::lineage::Lineage;
 use super::proc_net::{add_inodes, directory_of, is_connected_to, read_table};
 use super::{ExitWatch, Stat, all_processes, descendants_among};
 
@@ -90,6 +92,8 @@ pub(crate) struct Server {
     started: u64,
     program: String,
     exit: Option<ExitWatch>,
+    /// Its page faults when it was opened. For a server that has just been found, they are the cost of a start.
+    first_faults: u64,
     /// When its end was first noticed.
     ended: Option<Instant>,
 }
@@ -97,8 +101,8 @@ pub(crate) struct Server {
 impl Server {
     pub(crate) fn open(pid: Pid) -> Option<Self> {
         let exit = ExitWatch::open(pid);
-        let started = Stat::read(pid)?.started;
-        Some(Self { pid, started, program: program_of(pid)?, exit, ended: None })
+        let Stat { started, own_faults: first_faults, .. } = Stat::read(pid)?;
+        Some(Self { pid, started, program: program_of(pid)?, exit, first_faults, ended: None })
     }
 
     fn is_alive(&self) -> bool {
@@ -123,9 +127,27 @@ enum State {
     Searching,
     /// The main process is the server, and its exit is seen anyway.
     Unsupervised,
-    Running(Server),
-    /// The server has ended without a known failure, and nothing has replaced it yet.
-    Ended(Server),
+    /// With its lineage at the last look.
+    Running(Server, Lineage),
+    /// The server has ended without a known failure, and nothing has replaced it yet. The number is
+    /// [`Lineage::unexplained_faults`] at that time.
+    Ended(Server, u64),
+}
+
+impl State {
+    fn running(server: Server, main: u32) -> Self {
+        let lineage = Lineage::read(server.pid, main);
+        Self::Running(server, lineage)
+    }
+
+    /// The fields of [`Self::Ended`], also if the server has only just ended.
+    fn into_ended(self) -> Option<(Server, u64)> {
+        match self {
+            Self::Running(server, lineage) => Some((server, lineage.unexplained_faults())),
+            Self::Ended(server, unexplained_faults) => Some((server, unexplained_faults)),
+            Self::Searching | Self::Unsupervised => None,
+        }
+    }
 }
 
 /// Follows the servers of one node.
@@ -181,18 +203,30 @@ impl ServerWatch {
         let Some(main) = self.main else { return Vec::new() };
         match &mut self.state {
             State::Unsupervised => return Vec::new(),
-            State::Running(server) if server.is_alive() => return Vec::new(),
-            State::Running(server) => server.ended = Some(Instant::now()),
-            State::Ended(_) | State::Searching => (),
+            State::Running(server, lineage) => {
+                // A lineage that was read after the server's end could already count a successor.
+                let latest = Lineage::read(server.pid, main);
+                if server.is_alive() {
+                    *lineage = latest;
+                    return Vec::new();
+                }
+                server.ended = Some(Instant::now());
+            }
+            State::Ended(..) | State::Searching => (),
         }
 
         let found = self.search(main);
         let is_due = |end: &ServerEnd| found.is_some() || is_urgent(end);
         let mut ends = Vec::new();
-        if let State::Running(mut server) | State::Ended(mut server) = std::mem::take(&mut self.state) {
+        if let Some((mut server, unexplained_faults)) = std::mem::take(&mut self.state).into_ended() {
             match server.end() {
-                end if is_due(&end) => ends.push(end),
-                _ => self.state = State::Ended(server),
+                end if is_due(&end) => {
+                    let start_faults = found.as_ref().map(|next| next.first_faults.min(server.first_faults));
+                    let has_missed = start_faults.is_some_and(|faults| unexplained_faults > faults / 2);
+                    let missed = has_missed.then(|| ServerEnd { cause: EndCause::Brief, ..end.clone() });
+                    ends.extend([end].into_iter().chain(missed));
+                }
+                _ => self.state = State::Ended(server, unexplained_faults),
             }
         }
         let is_supervised = found.as_ref().is_none_or(|server| server.pid.as_raw().cast_unsigned() != main);
@@ -203,7 +237,7 @@ impl ServerWatch {
 
         if let Some(server) = found {
             self.program = is_supervised.then(|| server.program.clone());
-            self.state = if is_supervised { State::Running(server) } else { State::Unsupervised };
+            self.state = if is_supervised { State::running(server, main) } else { State::Unsupervised };
             (self.candidates, self.searched) = Default::default();
         }
         ends

@@ -18,8 +18,8 @@ use nix::unistd::Pid;
 use procfs_core::net::{TcpNetEntry, TcpState};
 
 use super::{EndCause, Server, ServerEnd, program_of};
+use crate::platform::Stat;
 use crate::platform::proc_net::is_closed;
-use crate::platform::proc_stat::ProcStat;
 
 /// How many ended candidates wait for the name of the server's program.
 const SUSPECTS_KEPT: usize = 16;
@@ -64,7 +64,7 @@ impl Suspect {
 pub(super) struct Candidates {
     live: Vec<Candidate>,
     suspects: VecDeque<Suspect>,
-    /// The [`ProcStat::reaped_faults`] of the main process and of each candidate, at the last look.
+    /// The [`Stat::reaped_faults`] of the main process and of each candidate, at the last look.
     reaped: BTreeMap<Pid, u64>,
     /// The remote addresses of the port's connections at the last two searches. Only the older ones are surely not a live
     /// candidate's, since a server that is ending escapes a search, while its connections do not.
@@ -91,7 +91,7 @@ impl Candidates {
         let reaped_before = std::mem::take(&mut self.reaped);
         let mut parents = vec![(Pid::from_raw(main.cast_signed()), None)];
         while let Some((parent, of_parent)) = parents.pop() {
-            self.reaped.extend(reaped_faults(parent).map(|faults| (parent, faults)));
+            self.reaped.extend(Stat::read(parent).map(|stat| (parent, stat.reaped_faults)));
             for pid in self.children(parent) {
                 // A process that was just forked still has its parent's name.
                 let Some(program) = program_of(pid) else { continue };
@@ -180,8 +180,4 @@ impl Candidates {
         }
         lists.split_whitespace().filter_map(|pid| pid.parse().ok()).map(Pid::from_raw).collect()
     }
-}
-
-fn reaped_faults(pid: Pid) -> Option<u64> {
-    Some(ProcStat::parse(&fs::read(format!("/proc/{pid}/stat")).ok()?)?.reaped_faults)
 }

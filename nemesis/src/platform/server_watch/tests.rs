@@ -1,7 +1,7 @@
 //! Tests which ends of real processes the watch reports.
 
-use std::io::{BufRead, BufReader, Write};
-use std::process::{ChildStdin, Command, Stdio};
+use std::io::{BufRead, BufReader, Lines, Write};
+use std::process::{Child, ChildStdout, Command, Stdio};
 
 use nix::sys::signal::kill;
 
@@ -25,7 +25,7 @@ fn a_crash_just_before_a_stop_is_returned_once() {
         let mut child = command.spawn().unwrap();
         std::io::Read::read_exact(child.stdout.as_mut().unwrap(), &mut [0]).unwrap();
         let pid = Pid::from_raw(child.id().cast_signed());
-        let state = State::Running(Server::open(pid).unwrap());
+        let state = State::running(Server::open(pid).unwrap(), std::process::id());
         let mut watch =
             ServerWatch { main: Some(std::process::id()), port: Some(0), state, ..ServerWatch::default() };
 
@@ -41,82 +41,125 @@ fn a_crash_just_before_a_stop_is_returned_once() {
     }
 }
 
-/// Polls until `is_done`, and returns the ends.
-fn poll_until(
-    watch: &mut ServerWatch,
-    (main, port): (u32, u16),
-    is_done: impl Fn(&ServerWatch) -> bool,
-) -> Vec<ServerEnd> {
-    let (mut ends, began) = (Vec::new(), Instant::now());
-    while !is_done(watch) {
-        assert!(began.elapsed() < Duration::from_secs(120), "{watch:?}");
-        ends.extend(watch.poll(Some(main), Some(port)));
-        std::thread::sleep(watch.pause());
+const SERVE: &str =
+    "port.listen(); a = socket.create_connection(port.getsockname()); port.accept()[0].close(); a.close()";
+
+/// A supervisor that starts a server on request, and a watch on it. Each server runs the lines that it is given.
+struct Supervised {
+    main: Child,
+    output: Lines<BufReader<ChildStdout>>,
+    port: u16,
+    watch: ServerWatch,
+}
+
+impl Supervised {
+    /// If it `keeps_zombies`, any kernel tells the status of its servers.
+    fn start(keeps_zombies: bool) -> Self {
+        const SERVER: &str = "import os, socket, sys
+port = socket.socket(); port.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+port.bind(('127.0.0.1', int(os.environ['PORT'])))
+print(os.getpid(), flush=True)
+exec(input())";
+        const SUPERVISOR: &str = "import os, socket, subprocess, sys; kept = []
+port = socket.socket(); port.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1); port.bind(('127.0.0.1', 0))
+print(port.getsockname()[1], flush=True)
+while os.read(0, 1):
+    kept.append(subprocess.Popen([sys.executable, '-c', sys.argv[1]], env={'PORT': str(port.getsockname()[1])}))
+    os.waitid(os.P_PID, kept[-1].pid, os.WEXITED | (os.WNOWAIT if sys.argv[2] == 'true' else 0))";
+
+        let mut command = Command::new("sh");
+        command.args(["-c", "ulimit -c 0; exec python3 -c \"$0\" \"$@\"", SUPERVISOR, SERVER]);
+        command.arg(keeps_zombies.to_string()).stdin(Stdio::piped()).stdout(Stdio::piped());
+        let mut main = command.spawn().unwrap();
+        let mut output = BufReader::new(main.stdout.take().unwrap()).lines();
+        let port = output.next().unwrap().unwrap().parse().unwrap();
+        let program = program_of(Pid::from_raw(main.id().cast_signed()));
+        Self { main, output, port, watch: ServerWatch { program, ..ServerWatch::default() } }
     }
-    ends
+
+    fn send(&mut self, line: &str) {
+        writeln!(self.main.stdin.as_mut().unwrap(), "{line}").unwrap();
+    }
+
+    fn poll(&mut self) -> Vec<EndCause> {
+        self.watch.poll(Some(self.main.id()), Some(self.port)).into_iter().map(|end| end.cause).collect()
+    }
+
+    fn start_server(&mut self) -> Pid {
+        self.send("");
+        Pid::from_raw(self.output.next().unwrap().unwrap().parse().unwrap())
+    }
+
+    /// Gives a server its last line, and waits for its end.
+    fn finish(&mut self, server: Pid, line: &str) {
+        self.send(line);
+        while Stat::read(server).is_some_and(|stat| !stat.exited) {
+            std::thread::sleep(ServerWatch::TICK);
+        }
+    }
+
+    /// Starts a server that listens until it gets a line, and polls until it is found. Also returns the ends until then.
+    fn find_new_server(&mut self) -> (Pid, Vec<EndCause>) {
+        let pid = self.start_server();
+        self.send("port.listen(); os.read(0, 1); os._exit(0)");
+        let (mut causes, began) = (Vec::new(), Instant::now());
+        while !matches!(&self.watch.state, State::Running(server, _) if server.pid == pid) {
+            assert!(began.elapsed() < Duration::from_secs(120), "{:?}", self.watch);
+            causes.extend(self.poll());
+            std::thread::sleep(self.watch.pause());
+        }
+        (pid, causes)
+    }
+}
+
+impl Drop for Supervised {
+    fn drop(&mut self) {
+        // This closes the input, which ends the server and the supervisor.
+        self.main.wait().unwrap();
+    }
 }
 
 /// The first process lives its whole life as a server between two polls. Unless it `is_opened`, no poll sees it at all.
 #[test]
 #[cfg(target_os = "linux")]
 fn a_server_that_no_search_saw_counts_if_it_served_or_failed() {
-    const SERVER: &str = "import os, socket, sys
-port = socket.socket(); port.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-port.bind(('127.0.0.1', int(os.environ['PORT'])))
-print(os.getpid(), flush=True)
-exec(input())";
-    // For each line, the supervisor starts a server on that port. It reaps it only if no poll needs its status.
-    const SUPERVISOR: &str = "import os, socket, subprocess, sys; kept = []
-port = socket.socket(); port.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1); port.bind(('127.0.0.1', 0))
-print(port.getsockname()[1], flush=True)
-for _ in 'ab':
-    os.read(0, 1)
-    kept.append(subprocess.Popen([sys.executable, '-c', sys.argv[1]], env={'PORT': str(port.getsockname()[1])}))
-    os.waitid(os.P_PID, kept[-1].pid, os.WEXITED | (os.WNOWAIT if sys.argv[2] == 'true' else 0))";
-    let serve = "port.listen(); a = socket.create_connection(port.getsockname()); port.accept()[0].close(); a.close()";
     let cases = [
-        (true, format!("{serve}; os._exit(3)"), Some(EndCause::Failure(3))),
-        (true, format!("{serve}; os.kill(os.getpid(), 15)"), Some(EndCause::Exit)),
+        (true, format!("{SERVE}; os._exit(3)"), Some(EndCause::Failure(3))),
+        (true, format!("{SERVE}; os.kill(os.getpid(), 15)"), Some(EndCause::Exit)),
         (true, "os.abort()".to_owned(), Some(EndCause::Crash("SIGABRT".to_owned()))),
         (true, "os._exit(3)".to_owned(), Some(EndCause::Brief)),
         (true, "os._exit(0)".to_owned(), None),
-        (false, format!("{serve}; os._exit(3)"), Some(EndCause::Brief)),
+        (false, format!("{SERVE}; os._exit(3)"), Some(EndCause::Brief)),
         (false, "os._exit(0)".to_owned(), None),
     ];
 
     for (is_opened, life, cause) in cases {
-        let mut command = Command::new("sh");
-        command.args(["-c", "ulimit -c 0; exec python3 -c \"$0\" \"$@\"", SUPERVISOR, SERVER]);
-        command.arg(is_opened.to_string()).stdin(Stdio::piped()).stdout(Stdio::piped());
-        let mut main = command.spawn().unwrap();
-        let mut input = main.stdin.take().unwrap();
-        let mut lines = BufReader::new(main.stdout.take().unwrap()).lines();
-        let port: u16 = lines.next().unwrap().unwrap().parse().unwrap();
-        let mut start = |input: &mut ChildStdin| {
-            writeln!(input).unwrap();
-            Pid::from_raw(lines.next().unwrap().unwrap().parse().unwrap())
-        };
-
-        let program = program_of(Pid::from_raw(main.id().cast_signed()));
-        let mut watch = ServerWatch { program, ..ServerWatch::default() };
-        assert_eq!(watch.poll(Some(main.id()), Some(port)), []);
-        let first = start(&mut input);
+        let mut node = Supervised::start(is_opened);
+        assert_eq!(node.poll(), []);
+        let first = node.start_server();
         if is_opened {
-            assert_eq!(watch.poll(Some(main.id()), Some(port)), []);
+            assert_eq!(node.poll(), []);
         }
-        writeln!(input, "{life}").unwrap();
-        while Stat::read(first).is_some_and(|stat| !stat.exited) {
-            std::thread::sleep(ServerWatch::TICK);
+        node.finish(first, &life);
+        assert_eq!(node.find_new_server().1, Vec::from_iter(cause), "{is_opened}: {life}");
+    }
+}
+
+#[test]
+#[cfg(target_os = "linux")]
+fn a_server_counts_if_it_ended_before_the_end_of_its_predecessor_was_noticed() {
+    for unseen in [0, 1] {
+        let mut node = Supervised::start(false);
+        let (first, _) = node.find_new_server();
+        node.finish(first, "");
+        for _ in 0..unseen {
+            let server = node.start_server();
+            node.finish(server, &format!("{SERVE}; os._exit(3)"));
         }
 
-        start(&mut input);
-        writeln!(input, "port.listen(); sys.stdin.read()").unwrap();
-        let is_found = |watch: &ServerWatch| matches!(watch.state, State::Running(_));
-        let ends = poll_until(&mut watch, (main.id(), port), is_found);
-        drop(input);
-        main.wait().unwrap();
-        let causes = Vec::from_iter(ends.into_iter().map(|end| end.cause));
-        assert_eq!(causes, Vec::from_iter(cause), "{is_opened}: {life}");
+        // The first end is that of the first server, whose status an older kernel does not tell.
+        let (_, causes) = node.find_new_server();
+        assert_eq!(causes[1..], vec![EndCause::Brief; unseen]);
     }
 }
 
