@@ -77,6 +77,13 @@ impl Exposure {
     /// whose condition or acknowledgement is among them still counts, but as unacknowledged.
     #[must_use]
     pub fn of<'d>(operations: &[Operation<'_>], dropped: impl IntoIterator<Item = &'d Dropped>) -> Self {
+        let mut sum = ExposureSum::default();
+        sum.add(operations, dropped);
+        sum.exposure
+    }
+
+    /// Adds the writes among `operations` to the counts.
+    fn add<'d>(&mut self, operations: &[Operation<'_>], dropped: impl IntoIterator<Item = &'d Dropped>) {
         let denied = dropped.into_iter().filter(|dropped| dropped.facet != Facet::Images);
         let denied: BTreeSet<Option<u64>> = denied.map(|dropped| dropped.op).collect_tree();
         let mut keys: BTreeMap<Option<&Key>, Vec<Write>> = BTreeMap::new();
@@ -103,9 +110,7 @@ impl Exposure {
                 keys.entry(operation.key()).or_default().push(Write { call, ret, sort, ok });
             }
         }
-        let mut exposure = Self { open: Occupancy::default().add(operations), ..Self::default() };
-        keys.values().chain(objects.values()).for_each(|writes| exposure.count(writes));
-        exposure
+        keys.values().chain(objects.values()).for_each(|writes| self.count(writes));
     }
 
     /// Adds the writes of one key to the counts.
@@ -166,9 +171,27 @@ fn write_kind(operation: &Operation<'_>) -> Option<WriteKind> {
     }
 }
 
+/// Sums the exposure over the chunks of a history. The result is a lower bound, because it misses the few overlaps between chunks.
+#[derive(Default)]
+pub(super) struct ExposureSum {
+    pub(super) exposure: Exposure,
+    occupancy: Occupancy,
+}
+
+impl ExposureSum {
+    pub(super) fn add<'d>(
+        &mut self,
+        chunk: &[Operation<'_>],
+        dropped: impl IntoIterator<Item = &'d Dropped>,
+    ) {
+        self.exposure.add(chunk, dropped);
+        self.exposure.open = self.occupancy.add(chunk);
+    }
+}
+
 /// How long the operations of a load were open. Final reads and those of checkpoints do not count, because they ignore `--rate`.
 #[derive(Debug, Clone, Copy, Default)]
-pub(super) struct Occupancy {
+struct Occupancy {
     first_ns: Option<u64>,
     last_ns: u64,
     open_ns: u64,
@@ -176,7 +199,7 @@ pub(super) struct Occupancy {
 
 impl Occupancy {
     /// Adds operations, and returns the mean number that were open, from the first invocation to the last.
-    pub(super) fn add(&mut self, operations: &[Operation<'_>]) -> f64 {
+    fn add(&mut self, operations: &[Operation<'_>]) -> f64 {
         for operation in operations.iter().filter(|one| !one.is_marked_final() && !one.is_provisional()) {
             let start_ns = operation.start_ns();
             self.first_ns = Some(self.first_ns.unwrap_or(start_ns).min(start_ns));

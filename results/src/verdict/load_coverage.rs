@@ -5,7 +5,7 @@ use growler_checker::history::{Event, EventType, History, Operation};
 use growler_checker::verdict::Dropped;
 use growler_plan::Plan;
 
-use super::contention::{Exposure, Occupancy};
+use super::contention::{Exposure, ExposureSum};
 use super::coverage::{Coverage, invoked_during};
 use super::final_reads::Ending;
 use super::outcomes::Outcomes;
@@ -48,7 +48,7 @@ impl LoadCoverage {
         let mut final_reads =
             self.final_reads_ns.map(|from_ns| RunCoverage::new(sample, from_ns, self.reads));
         let mut outcomes = Outcomes::default();
-        let mut contention = ContentionSum::default();
+        let mut contention = ExposureSum::default();
         let mut earlier_ns = None;
 
         let mut add = |chunk: &History<'_>| {
@@ -78,29 +78,8 @@ impl LoadCoverage {
     /// checker excluded, whose writes count as unacknowledged.
     #[must_use]
     pub fn contention(&self, operations: Operations<'_>, dropped: &[Dropped]) -> Exposure {
-        let mut contention = ContentionSum::default();
+        let mut contention = ExposureSum::default();
         operations.each_chunk(&mut |chunk| contention.add(self.of_load(chunk), dropped));
         contention.exposure
-    }
-}
-
-/// Sums the contention over chunks. The result is a lower bound, because it misses the few overlaps between chunks.
-#[derive(Default)]
-struct ContentionSum {
-    exposure: Exposure,
-    occupancy: Occupancy,
-}
-
-impl ContentionSum {
-    fn add(&mut self, operations: &[Operation<'_>], dropped: &[Dropped]) {
-        let more = Exposure::of(operations, dropped);
-        let sum = &mut self.exposure;
-        let kinds = [&mut sum.conditional, &mut sum.blind, &mut sum.deletes, &mut sum.checks];
-        for (sum, more) in kinds.into_iter().zip([more.conditional, more.blind, more.deletes, more.checks]) {
-            sum.operations += more.operations;
-            sum.overlapped += more.overlapped;
-            sum.acknowledged += more.acknowledged;
-        }
-        sum.open = self.occupancy.add(operations);
     }
 }
