@@ -1,13 +1,12 @@
 //! Redacts the secrets that a server returns as data, in the lines of a history.
 //!
 //! The checks compare values, so a secret is redacted in all lines or in none. It counts as *leaked* if a response has it before any
-//! request does. A secret with one kind of character, such as `1234567890123456`, never counts, because workloads write such values.
+//! request does. A secret that a workload might write itself never counts.
 
 use std::collections::BTreeMap;
 
 use super::known::{SecretSet, with_registered, with_strings};
 use super::occurrence::Source;
-use super::rarity::{is_distinctive, kinds_of_character};
 use super::supplied::replaced;
 
 /// For each secret that a history has had so far, whether it was leaked.
@@ -23,11 +22,9 @@ impl Leaks {
     fn redact_among(&mut self, secrets: &SecretSet, line: &[u8], is_response: bool) -> Option<String> {
         let line = str::from_utf8(line).ok()?;
         let leaked = secrets.0.iter().filter(|pattern| {
-            let secret = &pattern.secret;
-            is_distinctive(secret)
-                && kinds_of_character(secret) > 1
+            pattern.is_unlike_data
                 && !pattern.find(line).is_empty()
-                && *self.0.entry(secret.clone()).or_insert(is_response)
+                && *self.0.entry(pattern.secret.clone()).or_insert(is_response)
         });
         let leaked = SecretSet(leaked.cloned().collect());
         (!leaked.0.is_empty())

@@ -24,8 +24,13 @@ pub(super) fn is_distinctive(secret: &str) -> bool {
     secret.len() >= 4 && kinds_of_character(secret) >= 3
 }
 
+/// Whether a secret differs from all values that workloads write. They write long numbers, such as `1234567890123456`.
+pub(super) fn is_unlike_data(secret: &str) -> bool {
+    is_distinctive(secret) && kinds_of_character(secret) > 1
+}
+
 /// How many a secret has of lower case, upper case, digits and rare punctuation.
-pub(super) fn kinds_of_character(secret: &str) -> usize {
+fn kinds_of_character(secret: &str) -> usize {
     let kinds: [fn(char) -> bool; 4] = [char::is_lowercase, char::is_uppercase, char::is_numeric, |c| {
         !c.is_alphanumeric() && !":/.-_ ".contains(c)
     }];

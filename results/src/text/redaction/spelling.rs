@@ -7,6 +7,8 @@ use std::ops::Range;
 
 use memchr::memmem;
 
+use super::rarity::is_unlike_data;
+
 /// The minimum length of a fragment that is recognized when an ellipsis cuts a secret. A secret has many fragments, so
 /// shorter ones would match by chance.
 const PART_CHARS_MIN: usize = 8;
@@ -21,6 +23,8 @@ const ESCAPE_CHARS_MAX: usize = 12;
 #[derive(Clone)]
 pub(super) struct Pattern {
     pub(super) secret: String,
+    /// Computed once, since every line of a history needs it.
+    pub(super) is_unlike_data: bool,
     /// A run of letters and digits that every match of the secret's beginning contains. It rules out most texts quickly.
     anchor: String,
 }
@@ -30,7 +34,7 @@ impl Pattern {
         let beginning: String = secret.chars().take(PART_CHARS_MIN).collect();
         let runs = beginning.split(|c: char| !c.is_ascii_alphanumeric());
         let anchor = runs.max_by_key(|run| run.len()).unwrap_or_default();
-        Self { secret: secret.to_owned(), anchor: anchor.to_owned() }
+        Self { secret: secret.to_owned(), is_unlike_data: is_unlike_data(secret), anchor: anchor.to_owned() }
     }
 
     /// The byte ranges of the secret's occurrences, including fragments that an ellipsis cuts off. They may overlap.
