@@ -167,10 +167,14 @@ impl DoctorCommand {
     async fn try_out(&self, file: &Arc<ClusterFile>, possible: &[String]) -> Result<Verdict, CommandError> {
         let interrupt = Interrupt::install().environment()?;
         let logs = nix::unistd::mkdtemp(&std::env::temp_dir().join("growler-doctor-XXXXXX")).environment()?;
-        let cluster = tokio::select! {
-            cluster = OwnCluster::start(file, &logs, possible, 0) => cluster.environment()?,
-            () = interrupt.wait(), if file.can_abandon_start() => return Ok(Verdict::Interrupted),
+        let started = tokio::select! {
+            cluster = OwnCluster::start(file, &logs, possible, 0) => cluster.map(Some),
+            () = interrupt.wait(), if file.can_abandon_start() => Ok(None),
         };
+        if !matches!(started, Ok(Some(_))) {
+            remove_logs(&logs, started.is_err());
+        }
+        let Some(cluster) = started.environment()? else { return Ok(Verdict::Interrupted) };
         let nodes: Vec<_> = file.nodes.keys().cloned().collect();
         let patience = if interrupt.requested() { Duration::ZERO } else { file.deadline };
         let leaders = cluster.leaders(patience).await;
@@ -200,8 +204,7 @@ impl DoctorCommand {
             && !processes.is_incomplete
             && log_health.error.is_none()
             && client.as_ref().is_none_or(|client| client.works);
-        let are_logs_removed =
-            is_sound && !trials.iter().any(failed) && std::fs::remove_dir_all(&logs).is_ok();
+        let are_logs_removed = remove_logs(&logs, !is_sound || trials.iter().any(failed));
         let logs =
             if are_logs_removed { String::new() } else { format!("; their logs are in {}", logs.display()) };
         if self.json {
@@ -298,6 +301,11 @@ fn untried(file: &ClusterFile, chosen: &[&str], nodes: &[String]) -> Option<Stri
         return Some(NO_FAULTS.to_owned());
     }
     (file.has_agents() && nodes.len() > 1).then(|| format!("faults and `start` on {}", nodes[1..].join(", ")))
+}
+
+/// Removes the directory of the nodes' logs, unless it holds some that may explain a failure. Returns whether it did.
+fn remove_logs(logs: &Path, has_failed: bool) -> bool {
+    if has_failed { std::fs::remove_dir(logs) } else { std::fs::remove_dir_all(logs) }.is_ok()
 }
 
 fn print_trial(subject: &str, works: bool, reason: &str) {

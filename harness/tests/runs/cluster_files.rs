@@ -268,6 +268,19 @@ fn an_interrupted_set_up_is_torn_down() {
     }
 }
 
+#[test]
+#[ignore = "long"]
+fn doctor_leaves_no_empty_directory_after_a_failed_set_up() {
+    let cluster = Cluster::new("", "set-up = 'false'");
+    let temporary = tempfile::tempdir().unwrap();
+    let mut command = growler(&["doctor", "--cluster", "c.toml"]);
+    let output = command.current_dir(&cluster.0).env("TMPDIR", temporary.path()).output().unwrap();
+
+    assert_eq!(output.status.code(), Some(4), "{output:?}");
+    let names = fs::read_dir(temporary.path()).unwrap().map(|entry| entry.unwrap().file_name());
+    assert_eq!(names.filter(|name| name.to_string_lossy().starts_with("growler-doctor")).count(), 0);
+}
+
 const MARK: &str = "[faults.mark]\nbegin = 'echo {{ node }} >>begun; touch {{ port.client }}'\n\
                     end = 'echo {{ node }} >>ended; rm -f {{ port.client }}'\n\
                     proof = 'test -e {{ port.client }}'\n";
