@@ -2,7 +2,7 @@
 //! can die and be restarted while the node's main process lives on.
 
 mod candidates;
-mod lineage;
+mod census;
 
 use std::collections::BTreeSet;
 use std::os::unix::process::ExitStatusExt;
@@ -15,7 +15,7 @@ use procfs_core::net::{TcpNetEntry, TcpState};
 use serde::{Deserialize, Serialize};
 
 use self::candidates::Candidates;
-use self::lineage::Lineage;
+use self::census::Census;
 use super::proc_net::{add_inodes, directory_of, is_connected_to, read_table};
 use super::{ExitWatch, Stat, all_processes, descendants_among};
 
@@ -127,23 +127,23 @@ enum State {
     Searching,
     /// The main process is the server, and its exit is seen anyway.
     Unsupervised,
-    /// With its lineage at the last look.
-    Running(Server, Lineage),
+    /// With the node's processes at the last look.
+    Running(Server, Census),
     /// The server has ended without a known failure, and nothing has replaced it yet. The number is
-    /// [`Lineage::unexplained_faults`] at that time.
+    /// [`Census::unexplained_faults`] at that time.
     Ended(Server, u64),
 }
 
 impl State {
     fn running(server: Server, main: u32) -> Self {
-        let lineage = Lineage::read(server.pid, main);
-        Self::Running(server, lineage)
+        let census = Census::take(main, server.pid);
+        Self::Running(server, census)
     }
 
     /// The fields of [`Self::Ended`], also if the server has only just ended.
     fn into_ended(self) -> Option<(Server, u64)> {
         match self {
-            Self::Running(server, lineage) => Some((server, lineage.unexplained_faults())),
+            Self::Running(server, census) => Some((server, census.unexplained_faults())),
             Self::Ended(server, unexplained_faults) => Some((server, unexplained_faults)),
             Self::Searching | Self::Unsupervised => None,
         }
@@ -172,11 +172,13 @@ impl ServerWatch {
     /// How long to wait before the next [`Self::poll`].
     #[must_use]
     pub fn pause(&self) -> Duration {
-        match self.state {
-            State::Unsupervised => Self::INTERVAL,
-            // A look takes longer with every thread, and must not take CPU from the nodes.
-            _ => (Self::TICK * self.candidates.threads / 10).clamp(Self::TICK, Self::INTERVAL),
-        }
+        let files = match &self.state {
+            State::Unsupervised => return Self::INTERVAL,
+            State::Running(_, census) => census.members.len(),
+            State::Searching | State::Ended(..) => self.candidates.threads,
+        };
+        // A look takes longer with every file that it reads, and must not take CPU from the nodes.
+        Self::TICK.mul_f64(files as f64 / 10.0).clamp(Self::TICK, Self::INTERVAL)
     }
 
     /// Looks at the node once. `main` is its main process, or none while it is down or being stopped. `port` is where clients
@@ -203,11 +205,12 @@ impl ServerWatch {
         let Some(main) = self.main else { return Vec::new() };
         match &mut self.state {
             State::Unsupervised => return Vec::new(),
-            State::Running(server, lineage) => {
-                // A lineage that was read after the server's end could already count a successor.
-                let latest = Lineage::read(server.pid, main);
+            State::Running(server, census) => {
+                let is_old = census.listed.elapsed() >= Self::INTERVAL;
+                let latest = if is_old { Census::take(main, server.pid) } else { census.read_again() };
+                // A census from after the server's end could already count a successor.
                 if server.is_alive() {
-                    *lineage = latest;
+                    *census = latest;
                     return Vec::new();
                 }
                 server.ended = Some(Instant::now());

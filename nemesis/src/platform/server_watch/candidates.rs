@@ -10,13 +10,13 @@
 //! | one that was born and reaped between two looks | its end is brief | nothing |
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
-use std::fs;
 use std::net::SocketAddr;
 use std::time::Instant;
 
 use nix::unistd::Pid;
 use procfs_core::net::{TcpNetEntry, TcpState};
 
+use super::census::children_by_thread;
 use super::{EndCause, Server, ServerEnd, program_of};
 use crate::platform::Stat;
 use crate::platform::proc_net::is_closed;
@@ -70,7 +70,7 @@ pub(super) struct Candidates {
     /// candidate's, since a server that is ending escapes a search, while its connections do not.
     clients: Option<[BTreeSet<SocketAddr>; 2]>,
     /// How many threads the last look had to ask for their children.
-    pub(super) threads: u32,
+    pub(super) threads: usize,
 }
 
 impl Candidates {
@@ -92,7 +92,9 @@ impl Candidates {
         let mut parents = vec![(Pid::from_raw(main.cast_signed()), None)];
         while let Some((parent, of_parent)) = parents.pop() {
             self.reaped.extend(Stat::read(parent).map(|stat| (parent, stat.reaped_faults)));
-            for pid in self.children(parent) {
+            let children: Vec<_> = children_by_thread(parent).collect();
+            self.threads += children.len();
+            for pid in children.concat() {
                 // A process that was just forked still has its parent's name.
                 let Some(program) = program_of(pid) else { continue };
                 let is_worker = of_parent.as_ref() == Some(&program);
@@ -169,15 +171,5 @@ impl Candidates {
             is_kept
         });
         ends
-    }
-
-    /// Much cheaper than a list of all processes. Empty if the kernel was built without these files.
-    fn children(&mut self, parent: Pid) -> Vec<Pid> {
-        let mut lists = String::new();
-        for thread in fs::read_dir(format!("/proc/{parent}/task")).into_iter().flatten().flatten() {
-            self.threads += 1;
-            lists.extend(fs::read_to_string(thread.path().join("children")));
-        }
-        lists.split_whitespace().filter_map(|pid| pid.parse().ok()).map(Pid::from_raw).collect()
     }
 }

@@ -44,6 +44,9 @@ fn a_crash_just_before_a_stop_is_returned_once() {
 const SERVE: &str =
     "port.listen(); a = socket.create_connection(port.getsockname()); port.accept()[0].close(); a.close()";
 
+/// Listens until the next line.
+const LISTEN: &str = "port.listen(); os.read(0, 1); os._exit(0)";
+
 /// A supervisor that starts a server on request, and a watch on it. Each server runs the lines that it is given.
 struct Supervised {
     main: Child,
@@ -98,10 +101,10 @@ while os.read(0, 1):
         }
     }
 
-    /// Starts a server that listens until it gets a line, and polls until it is found. Also returns the ends until then.
-    fn find_new_server(&mut self) -> (Pid, Vec<EndCause>) {
+    /// Starts a server that runs `life`, and polls until it is found. Also returns the ends until then.
+    fn find_new_server(&mut self, life: &str) -> (Pid, Vec<EndCause>) {
         let pid = self.start_server();
-        self.send("port.listen(); os.read(0, 1); os._exit(0)");
+        self.send(life);
         let (mut causes, began) = (Vec::new(), Instant::now());
         while !matches!(&self.watch.state, State::Running(server, _) if server.pid == pid) {
             assert!(began.elapsed() < Duration::from_secs(120), "{:?}", self.watch);
@@ -141,16 +144,21 @@ fn a_server_that_no_search_saw_counts_if_it_served_or_failed() {
             assert_eq!(node.poll(), []);
         }
         node.finish(first, &life);
-        assert_eq!(node.find_new_server().1, Vec::from_iter(cause), "{is_opened}: {life}");
+        assert_eq!(node.find_new_server(LISTEN).1, Vec::from_iter(cause), "{is_opened}: {life}");
     }
 }
 
 #[test]
 #[cfg(target_os = "linux")]
 fn a_server_counts_if_it_ended_before_the_end_of_its_predecessor_was_noticed() {
-    for unseen in [0, 1] {
+    // The worker has as many page faults as a server, and is reaped with its server.
+    let with_worker = "import subprocess; line = 'import os, socket; print(flush=True); os.read(0, 1); os._exit(0)'; \
+         worker = subprocess.Popen([sys.executable, '-c', line], stdin=-1, stdout=-1); worker.stdout.readline(); \
+         port.listen(); os.read(0, 1); worker.stdin.close(); worker.wait(); os._exit(0)";
+
+    for (life, unseen) in [(LISTEN, 0), (LISTEN, 1), (with_worker, 0), (with_worker, 1)] {
         let mut node = Supervised::start(false);
-        let (first, _) = node.find_new_server();
+        let (first, _) = node.find_new_server(life);
         node.finish(first, "");
         for _ in 0..unseen {
             let server = node.start_server();
@@ -158,8 +166,8 @@ fn a_server_counts_if_it_ended_before_the_end_of_its_predecessor_was_noticed() {
         }
 
         // The first end is that of the first server, whose status an older kernel does not tell.
-        let (_, causes) = node.find_new_server();
-        assert_eq!(causes[1..], vec![EndCause::Brief; unseen]);
+        let (_, causes) = node.find_new_server(LISTEN);
+        assert_eq!(causes[1..], vec![EndCause::Brief; unseen], "{life}");
     }
 }
 
