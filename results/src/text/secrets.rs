@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use crate::text::redaction::occurrence::is_runner;
+use crate::text::redaction::occurrence::is_task;
 use crate::text::redaction::{known, names, supplied};
 use crate::text::visible::without_secrets;
 
@@ -21,9 +21,9 @@ pub fn redacted(text: &str) -> String {
 #[must_use]
 pub fn redacted_command(words: &[String]) -> Vec<String> {
     let words = supplied::redacted_arguments(words);
-    let follows_runner = |at: usize| at > 0 && is_runner(&words[at - 1]);
-    let redact =
-        |(at, word): (usize, &String)| if follows_runner(at) { redacted_name(word) } else { redacted(word) };
+    let redact = |(at, word): (usize, &String)| {
+        if at > 0 && is_task(&words[at - 1], word) { word.clone() } else { redacted(word) }
+    };
     words.iter().enumerate().map(redact).collect()
 }
 

@@ -259,6 +259,7 @@ mod tests {
             assert_eq!(redacted("test", Source::Command, command), command);
         }
         assert_eq!(redacted("test", Source::Command, "./login admin test"), "./login admin #");
+        assert_eq!(redacted("abc12", Source::Command, "./client run abc12"), "./client run #");
     }
 
     #[test]

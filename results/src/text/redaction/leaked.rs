@@ -1,7 +1,7 @@
 //! Redacts the secrets that a server returns as data, in the lines of a history.
 //!
-//! The checks compare values, so a secret is redacted in all lines or in none. It counts as *leaked* if a response has it before any
-//! request does. A secret that a workload might write itself never counts.
+//! The checks compare values, so a secret is redacted in all lines or in none. It counts as *leaked* if the first line that has it
+//! is a successful response. A secret that a workload might write itself never counts.
 
 use std::collections::BTreeMap;
 
@@ -15,16 +15,16 @@ pub(crate) struct Leaks(BTreeMap<String, bool>);
 
 impl Leaks {
     /// The next line of the history without leaked secrets, or `None` if it has none.
-    pub(crate) fn redact(&mut self, line: &[u8], is_response: bool) -> Option<String> {
-        with_registered(|secrets| self.redact_among(secrets, line, is_response))
+    pub(crate) fn redact(&mut self, line: &[u8], is_ok: bool) -> Option<String> {
+        with_registered(|secrets| self.redact_among(secrets, line, is_ok))
     }
 
-    fn redact_among(&mut self, secrets: &SecretSet, line: &[u8], is_response: bool) -> Option<String> {
+    fn redact_among(&mut self, secrets: &SecretSet, line: &[u8], is_ok: bool) -> Option<String> {
         let line = str::from_utf8(line).ok()?;
         let leaked = secrets.0.iter().filter(|pattern| {
             pattern.is_unlike_data
                 && !pattern.find(line).is_empty()
-                && *self.0.entry(pattern.secret.clone()).or_insert(is_response)
+                && *self.0.entry(pattern.secret.clone()).or_insert(is_ok)
         });
         let leaked = SecretSet(leaked.cloned().collect());
         (!leaked.0.is_empty())
@@ -38,18 +38,19 @@ mod tests {
 
     #[test]
     fn a_secret_is_redacted_in_all_lines_or_in_none() {
-        // The secret; whether the first line with it is a response; whether it is redacted.
-        for (secret, begins_in_response, is_redacted) in [
+        // The secret; whether the first line with it is a successful response; whether it is redacted.
+        for (secret, begins_in_ok, is_redacted) in [
             ("hunter2", true, true),
             ("hunter2", false, false),
+            ("mysecretpassword", true, true),
             ("1234567890123456", true, false),
             ("postgres", true, false),
         ] {
             let (mut secrets, mut leaks) = (SecretSet::default(), Leaks::default());
             secrets.add(secret);
             let line = format!(r#"{{"value":{{"{secret}":["as {secret}"]}}}}"#);
-            for is_response in [begins_in_response, !begins_in_response] {
-                let redacted = leaks.redact_among(&secrets, line.as_bytes(), is_response);
+            for is_ok in [begins_in_ok, !begins_in_ok] {
+                let redacted = leaks.redact_among(&secrets, line.as_bytes(), is_ok);
                 assert_eq!(redacted, is_redacted.then(|| line.replace(secret, "REDACTED")), "{secret}");
             }
         }

@@ -15,7 +15,8 @@ const SEPARATORS: [char; 5] = ['/', '.', '-', '_', '+'];
 
 const SCRIPT_EXTENSIONS: [&str; 8] = ["py", "js", "mjs", "ts", "sh", "rb", "go", "jar"];
 
-/// The words after which a command names a task or a time, as in `npm test`. To hide that word would only reveal the password.
+/// The words after which a command names a task or a time, as in `npm test` or `sleep 1`. To hide that word would only reveal
+/// the password.
 const RUNNERS: [&str; 14] = [
     "npm", "pnpm", "yarn", "bun", "deno", "cargo", "go", "make", "mvn", "gradle", "gradlew", "dotnet", "run",
     "sleep",
@@ -85,7 +86,7 @@ impl Source {
         match self {
             Self::Own => !is_in_name(before, after),
             Self::Name if is_short(secret) && is_plain(secret) && !is_passed => false,
-            Self::Command if is_short(secret) && before.strip_suffix(' ').is_some_and(is_runner) => false,
+            Self::Command if before.strip_suffix(' ').is_some_and(|before| is_task(before, secret)) => false,
             Self::Command | Self::Name => !is_in_syntax(text, range),
             Self::Output => !is_in_phrase(text, range),
         }
@@ -99,9 +100,10 @@ fn follows_password_option(before: &str) -> bool {
     matches!(option.as_bytes(), [.., b' ' | b'\'' | b'"', b'-', b'p' | b'P' | b'a' | b'w'] | [b'-', b'p'])
 }
 
-/// Whether a text ends with one of the [`RUNNERS`].
-pub(crate) fn is_runner(text: &str) -> bool {
-    text.rsplit([' ', '/', '\'', '"', ';']).next().is_some_and(|word| RUNNERS.contains(&word))
+/// Whether `word` is short and plain, and the text `before` it ends with one of the [`RUNNERS`].
+pub(crate) fn is_task(before: &str, word: &str) -> bool {
+    let last = before.rsplit([' ', '/', '\'', '"', ';']).next();
+    is_short(word) && is_plain(word) && last.is_some_and(|last| RUNNERS.contains(&last))
 }
 
 /// Whether a text ends with an escape, whose last letter or digit is no part of a word: `\n`, `%3D`, `\u003d` or a colour.

@@ -26,7 +26,7 @@ pub(super) fn is_distinctive(secret: &str) -> bool {
 
 /// Whether a secret differs from all values that workloads write. They write long numbers, such as `1234567890123456`.
 pub(super) fn is_unlike_data(secret: &str) -> bool {
-    is_distinctive(secret) && kinds_of_character(secret) > 1
+    is_distinctive(secret) && !secret.bytes().all(|byte| byte.is_ascii_digit())
 }
 
 /// How many a secret has of lower case, upper case, digits and rare punctuation.
