@@ -10,6 +10,7 @@ use growler_results::verdict::Verdict;
 use growler_workloads::permissions::{Policy, actions};
 use growler_workloads::set_up::error::SetUpError;
 use serde_json::json;
+use walkdir::WalkDir;
 
 use super::access::Access;
 use crate::error::{Blame, CommandError};
@@ -305,7 +306,8 @@ fn untried(file: &ClusterFile, chosen: &[&str], nodes: &[String]) -> Option<Stri
 
 /// Removes the directory of the nodes' logs, unless it holds some that may explain a failure. Returns whether it did.
 fn remove_logs(logs: &Path, has_failed: bool) -> bool {
-    if has_failed { std::fs::remove_dir(logs) } else { std::fs::remove_dir_all(logs) }.is_ok()
+    let has_logs = || WalkDir::new(logs).into_iter().flatten().any(|entry| entry.file_type().is_file());
+    !(has_failed && has_logs()) && std::fs::remove_dir_all(logs).is_ok()
 }
 
 fn print_trial(subject: &str, works: bool, reason: &str) {

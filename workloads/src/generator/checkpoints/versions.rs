@@ -91,10 +91,10 @@ impl OwedVersions {
     pub(super) fn missing(&self, read: &Event, is_lww: bool) -> usize {
         let extra = read.extra();
         let clock = extra.context.as_ref();
-        // A store forgets a deleted key with its whole clock, and its actors then begin new epochs.
         let may_be_deleted = |write: &Write| {
             self.timed_out.iter().any(|context| context.is_none() || write.is_covered_by(context.as_ref()))
         };
+        // A store forgets a deleted key with its whole clock, and its actors then begin new epochs.
         let may_be_forgotten =
             |write: &Write| (write.is_delete || may_be_deleted(write)) && !write.shares_an_actor(clock);
         let is_missing = |write: &&Write| {
