@@ -97,7 +97,11 @@ fn overlap(network: &Value, subnet: IpNet) -> Option<IpNet> {
 /// How to avoid the subnet of one of the engine's networks.
 fn remedy(network: &Value, name: &str) -> String {
     match network["Labels"]["com.docker.compose.project"].as_str() {
-        Some(stack) => format!("take its stack down with `docker compose --project-name {stack} down`"),
+        // After `docker compose down`, the next `up` would make new anonymous volumes, where many images keep their data.
+        Some(stack) => format!(
+            "run `docker compose --project-name {stack} stop` and `docker network rm {name}` \
+             (`docker compose up --force-recreate` then restarts that stack with its volumes)"
+        ),
         None if is_of_copy(network) => "wait for the end of the run that uses it".to_owned(),
         // Docker's default network cannot be removed.
         None if name == "bridge" => "move the stack's addresses to another subnet".to_owned(),
@@ -147,7 +151,15 @@ mod tests {
                     "10.0.0.0/16 of Docker's network other: stop its containers, and run `docker network rm other`",
                 ),
             ),
-            (&pinned, "10.0.1.128/25", of_stack.clone(), Some("`docker compose --project-name mine down`")),
+            (
+                &pinned,
+                "10.0.1.128/25",
+                of_stack.clone(),
+                Some(
+                    "`docker compose --project-name mine stop` and `docker network rm other` \
+                      (`docker compose up --force-recreate` then restarts that stack with its volumes)",
+                ),
+            ),
             (&pinned, "fd00::/48", json!({LABEL: "growler-1"}), Some("the run that uses it")),
             (
                 &Value::Null,
