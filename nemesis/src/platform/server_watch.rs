@@ -127,7 +127,7 @@ enum State {
     Searching,
     /// The main process is the server, and its exit is seen anyway.
     Unsupervised,
-    /// With the node's processes at the last look.
+    /// With the census of the last look.
     Running(Server, Census),
     /// The server has ended without a known failure, and nothing has replaced it yet. The number is
     /// [`Census::unexplained_faults`] at that time.

@@ -4,15 +4,17 @@
 //! its parent, and a server's start takes far more of them than known processes have between a look and their end.
 
 use std::fs;
+use std::iter::successors;
 use std::time::Instant;
 
 use nix::unistd::Pid;
 
 use crate::platform::Stat;
 
-/// A node's processes, as one look saw them. A parent comes before its children.
+/// A server with its ancestors in the node and its descendants, as one look saw them. A parent comes before its children.
 #[derive(Debug)]
 pub(super) struct Census {
+    server: Pid,
     pub(super) members: Vec<Stat>,
     /// When the members were listed. That costs more than reading them again.
     pub(super) listed: Instant,
@@ -20,32 +22,43 @@ pub(super) struct Census {
 
 impl Census {
     pub(super) fn take(main: u32, server: Pid) -> Self {
-        let mut pids = vec![Pid::from_raw(main.cast_signed())];
-        let mut next = 0;
-        while let Some(&parent) = pids.get(next) {
-            pids.extend(children_by_thread(parent).flatten());
-            next += 1;
+        let parent = |child: &Stat| {
+            (child.pid.as_raw().cast_unsigned() != main).then(|| Stat::read(child.parent)).flatten()
+        };
+        let mut members: Vec<_> = successors(Stat::read(server), parent).collect();
+        members.reverse();
+
+        let mut parents = vec![server];
+        while let Some(parent) = parents.pop() {
+            for child in children_by_thread(parent).flatten() {
+                members.extend(Stat::read(child));
+                parents.push(child);
+            }
         }
-        if !pids.contains(&server) {
-            pids.push(server);
-        }
-        Self { members: pids.into_iter().filter_map(Stat::read).collect(), listed: Instant::now() }
+        Self { server, members, listed: Instant::now() }.read_again()
     }
 
     pub(super) fn read_again(&self) -> Self {
-        Self { members: self.members.iter().filter_map(current).collect(), listed: self.listed }
+        let again = Self { members: self.members.iter().filter_map(current).collect(), ..*self };
+        // A member may have been reaped just after its parent was read.
+        if again.members.len() < self.members.len() { again.read_again() } else { again }
     }
 
     /// The page faults of the processes that the members have reaped since, less those that the members themselves had by then.
     pub(super) fn unexplained_faults(&self) -> u64 {
-        let (mut reaped, mut explained) = (0, 0);
+        let (mut reaped, mut of_lineage, mut of_workers) = (0, 0, 0);
+        let mut is_worker = false;
         for then in &self.members {
             match current(then) {
                 Some(now) => reaped += now.reaped_faults.saturating_sub(then.reaped_faults),
-                None => explained += then.own_faults + then.reaped_faults,
+                None if is_worker => of_workers += then.own_faults + then.reaped_faults,
+                None => of_lineage += then.own_faults + then.reaped_faults,
             }
+            is_worker |= then.pid == self.server;
         }
-        reaped.saturating_sub(explained)
+        // If the counters are too low to include the workers, those were orphans, and explain nothing.
+        let rest = reaped.saturating_sub(of_lineage);
+        rest.checked_sub(of_workers).unwrap_or(rest)
     }
 }
 
