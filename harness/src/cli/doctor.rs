@@ -168,14 +168,9 @@ impl DoctorCommand {
     async fn try_out(&self, file: &Arc<ClusterFile>, possible: &[String]) -> Result<Verdict, CommandError> {
         let interrupt = Interrupt::install().environment()?;
         let logs = nix::unistd::mkdtemp(&std::env::temp_dir().join("growler-doctor-XXXXXX")).environment()?;
-        let started = tokio::select! {
-            cluster = OwnCluster::start(file, &logs, possible, 0) => cluster.map(Some),
-            () = interrupt.wait(), if file.can_abandon_start() => Ok(None),
+        let Some(cluster) = start(file, &logs, possible, &interrupt).await? else {
+            return Ok(Verdict::Interrupted);
         };
-        if !matches!(started, Ok(Some(_))) {
-            remove_logs(&logs, started.is_err());
-        }
-        let Some(cluster) = started.environment()? else { return Ok(Verdict::Interrupted) };
         let nodes: Vec<_> = file.nodes.keys().cloned().collect();
         let patience = if interrupt.requested() { Duration::ZERO } else { file.deadline };
         let leaders = cluster.leaders(patience).await;
@@ -302,6 +297,23 @@ fn untried(file: &ClusterFile, chosen: &[&str], nodes: &[String]) -> Option<Stri
         return Some(NO_FAULTS.to_owned());
     }
     (file.has_agents() && nodes.len() > 1).then(|| format!("faults and `start` on {}", nodes[1..].join(", ")))
+}
+
+/// None if the start was interrupted.
+async fn start(
+    file: &Arc<ClusterFile>,
+    logs: &Path,
+    possible: &[String],
+    interrupt: &Interrupt,
+) -> Result<Option<OwnCluster>, CommandError> {
+    let started = tokio::select! {
+        cluster = OwnCluster::start(file, logs, possible, 0) => cluster.map(Some),
+        () = interrupt.wait(), if file.can_abandon_start() => Ok(None),
+    };
+    if !matches!(started, Ok(Some(_))) {
+        remove_logs(logs, started.is_err());
+    }
+    started.environment()
 }
 
 /// Removes the directory of the nodes' logs, unless it holds some that may explain a failure. Returns whether it did.
