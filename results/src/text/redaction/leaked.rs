@@ -1,7 +1,7 @@
 //! Redacts the secrets that a server returns as data, in the lines of a history.
 //!
 //! The checks compare values, so a secret is redacted in all lines or in none. It counts as *leaked* if the first line that has it
-//! is a successful response. A secret that a workload might write itself never counts.
+//! is a successful response. A number or a plain word never counts.
 
 use std::collections::BTreeMap;
 

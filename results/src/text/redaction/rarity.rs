@@ -24,7 +24,7 @@ pub(super) fn is_distinctive(secret: &str) -> bool {
     secret.len() >= 4 && kinds_of_character(secret) >= 3
 }
 
-/// Whether a secret differs from all values that workloads write. They write long numbers, such as `1234567890123456`.
+/// Whether a secret is distinctive and no number. Workloads write long numbers, such as `1234567890123456`.
 pub(super) fn is_unlike_data(secret: &str) -> bool {
     is_distinctive(secret) && !secret.bytes().all(|byte| byte.is_ascii_digit())
 }
