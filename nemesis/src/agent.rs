@@ -23,3 +23,6 @@ pub mod session;
 pub mod traffic;
 #[cfg(target_os = "linux")]
 pub mod watchdog;
+
+#[cfg(target_os = "macos")]
+pub use crate::platform::stand_ins::{server, watchdog};

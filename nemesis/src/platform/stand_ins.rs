@@ -35,6 +35,14 @@ pub mod disk {
     pub use super::{FuseDisks, probe};
 }
 
+pub mod server {
+    pub use super::serve_agent;
+}
+
+pub mod watchdog {
+    pub use super::watch_agent;
+}
+
 pub(crate) mod container {
     pub(crate) use super::spawn;
 }
