@@ -22,10 +22,13 @@ pub(super) struct Census {
 
 impl Census {
     pub(super) fn take(main: u32, server: Pid) -> Self {
-        let parent = |child: &Stat| {
-            (child.pid.as_raw().cast_unsigned() != main).then(|| Stat::read(child.parent)).flatten()
-        };
+        let is_main = |stat: &Stat| stat.pid.as_raw().cast_unsigned() == main;
+        let parent = |child: &Stat| if is_main(child) { None } else { Stat::read(child.parent) };
         let mut members: Vec<_> = successors(Stat::read(server), parent).collect();
+        // The ancestors of an orphaned server are outside the node.
+        if !members.last().is_some_and(is_main) {
+            members.truncate(1);
+        }
         members.reverse();
 
         let mut parents = vec![server];
@@ -56,7 +59,7 @@ impl Census {
             }
             is_worker |= then.pid == self.server;
         }
-        // If the counters are too low to include the workers, those were orphans, and explain nothing.
+        // The counters do not say whom they include. If they are too low for all workers, this guesses that all were orphans.
         let rest = reaped.saturating_sub(of_lineage);
         rest.checked_sub(of_workers).unwrap_or(rest)
     }
