@@ -84,7 +84,7 @@ impl Trap {
     }
 
     /// Whether this call must wait. It may be the one that springs the trap.
-    #[cfg_attr(target_os = "macos", expect(dead_code, reason = "only FUSE disks have calls"))]
+    #[cfg_attr(all(target_os = "macos", not(test)), expect(dead_code, reason = "only FUSE disks have calls"))]
     pub(crate) fn holds(&self, node: &str, site: &Site) -> bool {
         let mut is_held = false;
         self.strike.send_if_modified(|strike| {
