@@ -42,9 +42,7 @@ pub(crate) struct Stat {
     pub(crate) exited: bool,
     /// In the system's own unit. It tells the process from a later one with its id.
     pub(crate) started: u64,
-    /// Its minor page faults. Only Linux counts them.
-    pub(crate) own_faults: u64,
-    /// Those of all the descendants that were reaped.
+    /// The minor page faults of all its descendants that were reaped. Only Linux counts them.
     pub(crate) reaped_faults: u64,
 }
 

@@ -133,7 +133,6 @@ impl Stat {
             group: Pid::from_raw(stat.group.cast_signed()),
             exited: stat.is_zombie,
             started: stat.started_ticks,
-            own_faults: stat.own_faults,
             reaped_faults: stat.reaped_faults,
         })
     }

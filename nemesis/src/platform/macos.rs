@@ -69,7 +69,6 @@ impl Stat {
             group: Pid::from_raw(info.pbi_pgid.cast_signed()),
             exited: info.pbi_status == libc::SZOMB,
             started: info.pbi_start_tvsec * 1_000_000 + info.pbi_start_tvusec,
-            own_faults: 0,
             reaped_faults: 0,
         })
     }

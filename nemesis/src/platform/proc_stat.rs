@@ -24,9 +24,7 @@ pub struct ProcStat {
     pub own_ticks: u64,
     /// The CPU time of the children that it has waited for.
     pub reaped_ticks: u64,
-    /// The minor page faults that it has had.
-    pub own_faults: u64,
-    /// Those of the children that it has waited for. Unlike their CPU time, it grows with even the shortest of them.
+    /// The minor page faults of those children. Unlike their CPU time, it grows with even the shortest of them.
     pub reaped_faults: u64,
     /// When it started, since boot.
     pub started_ticks: u64,
@@ -49,7 +47,6 @@ impl ProcStat {
             terminal: stat.tty_nr.try_into().unwrap_or(0),
             own_ticks: stat.utime + stat.stime,
             reaped_ticks: (stat.cutime + stat.cstime).try_into().ok()?,
-            own_faults: stat.minflt,
             reaped_faults: stat.cminflt,
             started_ticks: stat.starttime,
             wait_status: stat.exit_code.unwrap_or(0),

@@ -2,7 +2,6 @@
 //! can die and be restarted while the node's main process lives on.
 
 mod candidates;
-mod census;
 
 use std::collections::BTreeSet;
 use std::os::unix::process::ExitStatusExt;
@@ -14,8 +13,7 @@ use nix::unistd::Pid;
 use procfs_core::net::{TcpNetEntry, TcpState};
 use serde::{Deserialize, Serialize};
 
-use self::candidates::Candidates;
-use self::census::Census;
+use self::candidates::{Candidates, latest_pid};
 use super::proc_net::{add_inodes, directory_of, is_connected_to, read_table};
 use super::{ExitWatch, Stat, all_processes, descendants_among};
 
@@ -92,8 +90,6 @@ pub(crate) struct Server {
     started: u64,
     program: String,
     exit: Option<ExitWatch>,
-    /// Its page faults when it was opened. For a server that has just been found, they are the cost of a start.
-    first_faults: u64,
     /// When its end was first noticed.
     ended: Option<Instant>,
 }
@@ -101,8 +97,7 @@ pub(crate) struct Server {
 impl Server {
     pub(crate) fn open(pid: Pid) -> Option<Self> {
         let exit = ExitWatch::open(pid);
-        let Stat { started, own_faults: first_faults, .. } = Stat::read(pid)?;
-        Some(Self { pid, started, program: program_of(pid)?, exit, first_faults, ended: None })
+        Some(Self { pid, started: Stat::read(pid)?.started, program: program_of(pid)?, exit, ended: None })
     }
 
     fn is_alive(&self) -> bool {
@@ -127,27 +122,9 @@ enum State {
     Searching,
     /// The main process is the server, and its exit is seen anyway.
     Unsupervised,
-    /// With the census of the last look.
-    Running(Server, Census),
-    /// The server has ended without a known failure, and nothing has replaced it yet. The number is
-    /// [`Census::unexplained_faults`] at that time.
-    Ended(Server, u64),
-}
-
-impl State {
-    fn running(server: Server, main: u32) -> Self {
-        let census = Census::take(main, server.pid);
-        Self::Running(server, census)
-    }
-
-    /// The fields of [`Self::Ended`], also if the server has only just ended.
-    fn into_ended(self) -> Option<(Server, u64)> {
-        match self {
-            Self::Running(server, census) => Some((server, census.unexplained_faults())),
-            Self::Ended(server, unexplained_faults) => Some((server, unexplained_faults)),
-            Self::Searching | Self::Unsupervised => None,
-        }
-    }
+    Running(Server),
+    /// The server has ended without a known failure, and nothing has replaced it yet.
+    Ended(Server),
 }
 
 /// Follows the servers of one node.
@@ -172,13 +149,11 @@ impl ServerWatch {
     /// How long to wait before the next [`Self::poll`].
     #[must_use]
     pub fn pause(&self) -> Duration {
-        let files = match &self.state {
-            State::Unsupervised => return Self::INTERVAL,
-            State::Running(_, census) => census.members.len(),
-            State::Searching | State::Ended(..) => self.candidates.threads,
-        };
+        if matches!(self.state, State::Unsupervised) {
+            return Self::INTERVAL;
+        }
         // A look takes longer with every file that it reads, and must not take CPU from the nodes.
-        Self::TICK.mul_f64(files as f64 / 10.0).clamp(Self::TICK, Self::INTERVAL)
+        Self::TICK.mul_f64(self.candidates.threads as f64 / 10.0).clamp(Self::TICK, Self::INTERVAL)
     }
 
     /// Looks at the node once. `main` is its main process, or none while it is down or being stopped. `port` is where clients
@@ -205,31 +180,26 @@ impl ServerWatch {
         let Some(main) = self.main else { return Vec::new() };
         match &mut self.state {
             State::Unsupervised => return Vec::new(),
-            State::Running(server, census) => {
-                let is_old = census.listed.elapsed() >= Self::INTERVAL;
-                let latest = if is_old { Census::take(main, server.pid) } else { census.read_again() };
-                // A census from after the server's end could already count a successor.
+            State::Running(server) => {
+                // An id from after the server's end could already be a successor's.
+                let latest = latest_pid();
                 if server.is_alive() {
-                    *census = latest;
+                    self.candidates = Candidates::after(latest);
                     return Vec::new();
                 }
                 server.ended = Some(Instant::now());
             }
-            State::Ended(..) | State::Searching => (),
+            State::Ended(_) | State::Searching => (),
         }
 
-        let found = self.search(main);
+        let latest = latest_pid();
+        let found = self.search(main, latest);
         let is_due = |end: &ServerEnd| found.is_some() || is_urgent(end);
         let mut ends = Vec::new();
-        if let Some((mut server, unexplained_faults)) = std::mem::take(&mut self.state).into_ended() {
+        if let State::Running(mut server) | State::Ended(mut server) = std::mem::take(&mut self.state) {
             match server.end() {
-                end if is_due(&end) => {
-                    let start_faults = found.as_ref().map(|next| next.first_faults.min(server.first_faults));
-                    let has_missed = start_faults.is_some_and(|faults| unexplained_faults > faults / 2);
-                    let missed = has_missed.then(|| ServerEnd { cause: EndCause::Brief, ..end.clone() });
-                    ends.extend([end].into_iter().chain(missed));
-                }
-                _ => self.state = State::Ended(server, unexplained_faults),
+                end if is_due(&end) => ends.push(end),
+                _ => self.state = State::Ended(server),
             }
         }
         let is_supervised = found.as_ref().is_none_or(|server| server.pid.as_raw().cast_unsigned() != main);
@@ -240,15 +210,15 @@ impl ServerWatch {
 
         if let Some(server) = found {
             self.program = is_supervised.then(|| server.program.clone());
-            self.state = if is_supervised { State::running(server, main) } else { State::Unsupervised };
-            (self.candidates, self.searched) = Default::default();
+            self.state = if is_supervised { State::Running(server) } else { State::Unsupervised };
+            (self.candidates, self.searched) = (Candidates::after(latest), None);
         }
         ends
     }
 
     /// Follows the candidates, and searches for the server if one of them has ended or the last search is old.
-    fn search(&mut self, main: u32) -> Option<Server> {
-        let ended = self.candidates.follow(main, self.program.as_deref());
+    fn search(&mut self, main: u32, latest_pid: Option<i32>) -> Option<Server> {
+        let ended = self.candidates.follow(main, latest_pid, self.program.as_deref());
         if ended.is_empty() && self.searched.is_some_and(|time| time.elapsed() < Self::INTERVAL) {
             return None;
         }

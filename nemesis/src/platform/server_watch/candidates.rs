@@ -7,16 +7,20 @@
 //! | the process | it has served | it has not, or all its connections were reset |
 //! |---|---|---|
 //! | a candidate with the server's program | its end counts | a crash counts. A failure is *brief*: a supervisor may retry a start |
-//! | one that was born and reaped between two looks | its end is brief | nothing |
+//! | one that was born and reaped between two looks | its end is brief | brief after a server's end, and nothing in the node's start |
+//!
+//! A process that no look saw leaves two traces: an id that is no longer in use, and page faults in a counter of the process that
+//! reaped it. It leaves them however briefly it lived, but so does a harmless one.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::fs;
 use std::net::SocketAddr;
 use std::time::Instant;
 
 use nix::unistd::Pid;
 use procfs_core::net::{TcpNetEntry, TcpState};
+use procfs_core::{FromRead, LoadAverage};
 
-use super::census::children_by_thread;
 use super::{EndCause, Server, ServerEnd, program_of};
 use crate::platform::Stat;
 use crate::platform::proc_net::is_closed;
@@ -69,14 +73,22 @@ pub(super) struct Candidates {
     /// The remote addresses of the port's connections at the last two searches. Only the older ones are surely not a live
     /// candidate's, since a server that is ending escapes a search, while its connections do not.
     clients: Option<[BTreeSet<SocketAddr>; 2]>,
+    /// The [`latest_pid`] at the last look. None until the node has had a server.
+    latest_pid: Option<i32>,
     /// How many threads the last look had to ask for their children.
     pub(super) threads: usize,
 }
 
 impl Candidates {
+    /// Those that follow a server, which was still alive after `latest_pid` had been given out.
+    pub(super) fn after(latest_pid: Option<i32>) -> Self {
+        Self { latest_pid, ..Self::default() }
+    }
+
     /// Opens the new descendants of `main`. Returns the processes that have ended, except for workers and those that did not
-    /// run the server's `program`.
-    pub(super) fn follow(&mut self, main: u32, program: Option<&str>) -> Vec<Ended> {
+    /// run the server's `program`. `latest_pid` was read just before.
+    pub(super) fn follow(&mut self, main: u32, latest_pid: Option<i32>, program: Option<&str>) -> Vec<Ended> {
+        let mut seen = self.pids();
         let mut ended: Vec<_> = self.live.extract_if(.., |candidate| !candidate.process.is_alive()).collect();
         ended.retain(|one| !one.is_worker && program.is_none_or(|program| one.process.program == program));
         ended.iter_mut().for_each(|one| one.process.ended = Some(Instant::now()));
@@ -87,11 +99,32 @@ impl Candidates {
         let may_be_unseen = ended.is_empty()
             && program.is_some_and(|program| self.live.iter().all(|one| one.process.program != program));
 
+        let main = Pid::from_raw(main.cast_signed());
+        let has_zombie = self.open_descendants(main);
+        seen.extend(self.pids());
+        let may_be_unseen = match self.latest_pid.zip(latest_pid) {
+            Some((before, now)) => has_unseen_end(before, now, &seen),
+            None => may_be_unseen,
+        };
+        self.latest_pid = self.latest_pid.and(latest_pid);
+
+        // The counters are read last, so that they include every process that was found to be gone.
+        let stats = self.pids().into_iter().chain([main]).filter_map(Stat::read);
+        let before =
+            std::mem::replace(&mut self.reaped, stats.map(|one| (one.pid, one.reaped_faults)).collect());
+        let has_reaped = self.reaped.iter().any(|(pid, faults)| before.get(pid).unwrap_or(&0) < faults);
+        if may_be_unseen && (has_reaped || has_zombie) {
+            ended.push(as_ended(None));
+        }
+        ended
+    }
+
+    /// Returns whether one of them had ended already.
+    fn open_descendants(&mut self, main: Pid) -> bool {
+        let mut has_zombie = false;
         self.threads = 0;
-        let reaped_before = std::mem::take(&mut self.reaped);
-        let mut parents = vec![(Pid::from_raw(main.cast_signed()), None)];
+        let mut parents = vec![(main, None)];
         while let Some((parent, of_parent)) = parents.pop() {
-            self.reaped.extend(Stat::read(parent).map(|stat| (parent, stat.reaped_faults)));
             let children: Vec<_> = children_by_thread(parent).collect();
             self.threads += children.len();
             for pid in children.concat() {
@@ -100,20 +133,15 @@ impl Candidates {
                 let is_worker = of_parent.as_ref() == Some(&program);
                 match self.live.iter_mut().find(|known| known.process.pid == pid) {
                     Some(known) => (known.process.program, known.is_worker) = (program.clone(), is_worker),
-                    None => {
-                        let process = Server::open(pid).filter(Server::is_alive);
-                        self.live.extend(process.map(|process| Candidate { process, is_worker }));
-                    }
+                    None => match Server::open(pid).filter(Server::is_alive) {
+                        Some(process) => self.live.push(Candidate { process, is_worker }),
+                        None => has_zombie = true,
+                    },
                 }
                 parents.push((pid, Some(program)));
             }
         }
-
-        let has_grown = |(pid, faults)| reaped_before.get(pid).is_some_and(|before| before < faults);
-        if may_be_unseen && self.reaped.iter().any(has_grown) {
-            ended.push(as_ended(None));
-        }
-        ended
+        has_zombie
     }
 
     /// The live candidates, with parents before their children.
@@ -147,8 +175,12 @@ impl Candidates {
 
         let is_beside_server = |one: &Ended| found.is_some_and(|server| one.survivors.contains(&server.pid));
         for Ended { process, .. } in ended.into_iter().filter(|one| !is_beside_server(one)) {
+            // A supervisor may run many short commands before it starts a server.
+            if process.is_none() && self.suspects.iter().any(|one| matches!(one, Suspect::Unseen(_))) {
+                continue;
+            }
             self.suspects.extend(match process.map(|mut process| (process.end().cause, process)) {
-                None => has_served.then(|| Suspect::Unseen(Instant::now())),
+                None => (has_served || self.latest_pid.is_some()).then(|| Suspect::Unseen(Instant::now())),
                 Some((EndCause::Crash(_), process)) => Some(Suspect::Seen(process)),
                 Some((EndCause::Failure(_), process)) if !has_served => Some(Suspect::Failed(process)),
                 Some((_, process)) => has_served.then_some(Suspect::Seen(process)),
@@ -172,4 +204,23 @@ impl Candidates {
         });
         ends
     }
+}
+
+/// The id that the kernel gave out last, to a process or a thread. It gives them out in ascending order, until they wrap around.
+pub(super) fn latest_pid() -> Option<i32> {
+    LoadAverage::from_file("/proc/loadavg").ok()?.latest_pid.try_into().ok()
+}
+
+/// Whether anything on this machine was born between two values of [`latest_pid`], has ended, and is not among the `seen`.
+pub(super) fn has_unseen_end(before: i32, now: i32, seen: &[Pid]) -> bool {
+    let mut unseen = (before + 1..=now).map(Pid::from_raw).filter(|pid| !seen.contains(pid));
+    now < before || unseen.any(|pid| Stat::read(pid).is_none_or(|stat| stat.exited))
+}
+
+/// Much cheaper than a list of all processes. The lists are empty if the kernel was built without these files.
+fn children_by_thread(parent: Pid) -> impl Iterator<Item = Vec<Pid>> {
+    fs::read_dir(format!("/proc/{parent}/task")).into_iter().flatten().flatten().map(|thread| {
+        let list = fs::read_to_string(thread.path().join("children")).unwrap_or_default();
+        list.split_whitespace().filter_map(|pid| pid.parse().ok()).map(Pid::from_raw).collect()
+    })
 }

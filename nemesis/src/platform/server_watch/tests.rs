@@ -25,7 +25,7 @@ fn a_crash_just_before_a_stop_is_returned_once() {
         let mut child = command.spawn().unwrap();
         std::io::Read::read_exact(child.stdout.as_mut().unwrap(), &mut [0]).unwrap();
         let pid = Pid::from_raw(child.id().cast_signed());
-        let state = State::running(Server::open(pid).unwrap(), std::process::id());
+        let state = State::Running(Server::open(pid).unwrap());
         let mut watch =
             ServerWatch { main: Some(std::process::id()), port: Some(0), state, ..ServerWatch::default() };
 
@@ -106,7 +106,7 @@ while os.read(0, 1):
         let pid = self.start_server();
         self.send(life);
         let (mut causes, began) = (Vec::new(), Instant::now());
-        while !matches!(&self.watch.state, State::Running(server, _) if server.pid == pid) {
+        while !matches!(&self.watch.state, State::Running(server) if server.pid == pid) {
             assert!(began.elapsed() < Duration::from_secs(120), "{:?}", self.watch);
             causes.extend(self.poll());
             std::thread::sleep(self.watch.pause());
@@ -148,26 +148,42 @@ fn a_server_that_no_search_saw_counts_if_it_served_or_failed() {
     }
 }
 
+/// The hidden server leaves no connection. It may be reaped in the same look as its predecessor, or in a later one.
 #[test]
 #[cfg(target_os = "linux")]
-fn a_server_counts_if_it_ended_before_the_end_of_its_predecessor_was_noticed() {
-    // The worker has as many page faults as a server, and is reaped with its server.
-    let with_worker = "import subprocess; line = 'import os, socket; print(flush=True); os.read(0, 1); os._exit(0)'; \
-         worker = subprocess.Popen([sys.executable, '-c', line], stdin=-1, stdout=-1); worker.stdout.readline(); \
-         port.listen(); os.read(0, 1); worker.stdin.close(); worker.wait(); os._exit(0)";
-
-    for (life, unseen) in [(LISTEN, 0), (LISTEN, 1), (with_worker, 0), (with_worker, 1)] {
-        let mut node = Supervised::start(false);
-        let (first, _) = node.find_new_server(life);
+fn a_server_that_no_look_saw_counts_after_the_end_of_another() {
+    for (keeps_zombies, is_end_noticed) in [(false, false), (false, true), (true, false), (true, true)] {
+        let mut node = Supervised::start(keeps_zombies);
+        let (first, _) = node.find_new_server(LISTEN);
         node.finish(first, "");
-        for _ in 0..unseen {
-            let server = node.start_server();
-            node.finish(server, &format!("{SERVE}; os._exit(3)"));
+        if is_end_noticed {
+            assert_eq!(node.poll(), []);
         }
+        let hidden = node.start_server();
+        node.finish(hidden, "os._exit(3)");
 
         // The first end is that of the first server, whose status an older kernel does not tell.
         let (_, causes) = node.find_new_server(LISTEN);
-        assert_eq!(causes[1..], vec![EndCause::Brief; unseen], "{life}");
+        assert_eq!(causes[1..], [EndCause::Brief], "{keeps_zombies}, {is_end_noticed}");
+    }
+}
+
+#[test]
+#[cfg(target_os = "linux")]
+fn only_an_id_that_is_neither_seen_nor_in_use_shows_an_unseen_end() {
+    let mut child = Command::new("true").spawn().unwrap();
+    child.wait().unwrap();
+    let [ended, own] = [child.id(), std::process::id()].map(u32::cast_signed);
+
+    for (before, now, seen, is_shown) in [
+        (ended - 1, ended, None, true),
+        (ended - 1, ended, Some(ended), false),
+        (ended, ended, None, false),
+        (own - 1, own, None, false),
+        (own, own - 1, None, true),
+    ] {
+        let seen = Vec::from_iter(seen.map(Pid::from_raw));
+        assert_eq!(candidates::has_unseen_end(before, now, &seen), is_shown, "{before} to {now}");
     }
 }
 

@@ -76,7 +76,7 @@ impl End<'_> {
     fn doubt(&self) -> Option<&'static str> {
         match self.cause {
             EndCause::Unknown => Some("only Linux 6.15 or later can tell whether that crashed"),
-            EndCause::Brief => Some("one of its processes ended too soon to rule out a crash"),
+            EndCause::Brief => Some("a process ended too soon to rule out a crash"),
             EndCause::Crash(_) | EndCause::Failure(_) | EndCause::Killed(_) | EndCause::Exit => None,
         }
     }
