@@ -9,9 +9,10 @@
 //! clock do have that error while a skew lasts: they expire late by its offset, or early if that is negative.
 //!
 //! Raw system calls, file timestamps and `CLOCK_TAI` are not skewed. Setuid, 32-bit and debugged processes cannot be
-//! patched. Very rarely, the first patch can crash a process that is in a signal handler.
+//! patched.
 
 mod probe;
+mod signal_frames;
 mod stub;
 mod threads;
 mod tree;

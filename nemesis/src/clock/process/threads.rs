@@ -21,10 +21,17 @@ const STOP_TIMEOUT: Duration = Duration::from_millis(250);
 /// The x86-64 numbers of clone, fork, vfork, execve, execveat and clone3: a thread must finish these before memory is changed.
 const CREATING_CALLS: [&str; 6] = ["56", "57", "58", "59", "322", "435"];
 
-/// Calls `work` with the instruction pointers of all threads, while none can run. `WouldBlock` means that one did not stop in time.
+/// Where a thread is stopped.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Registers {
+    pub(super) instruction: u64,
+    pub(super) stack: u64,
+}
+
+/// Calls `work` with the registers of all threads, while none can run. `WouldBlock` means that one did not stop in time.
 pub(super) fn while_stopped(
     process: &Process,
-    work: impl FnOnce(&[u64]) -> io::Result<()> + Send,
+    work: impl FnOnce(&[Registers]) -> io::Result<()> + Send,
 ) -> io::Result<()> {
     let traced = &Mutex::new(Vec::new());
     let (done, result) = mpsc::channel();
@@ -41,7 +48,7 @@ pub(super) fn while_stopped(
     })
 }
 
-fn stop(process: &Process, traced: &Mutex<Vec<Pid>>) -> io::Result<Vec<u64>> {
+fn stop(process: &Process, traced: &Mutex<Vec<Pid>>) -> io::Result<Vec<Registers>> {
     let deadline = Instant::now() + STOP_TIMEOUT;
     let mut stopped_at = Vec::new();
     // A thread may start another before it stops.
@@ -64,20 +71,21 @@ fn stop(process: &Process, traced: &Mutex<Vec<Pid>>) -> io::Result<Vec<u64>> {
     }
 }
 
-/// The instruction pointer of an interrupted thread. One that is blocked in the kernel, as in a slow fsync, counts as stopped: it
+/// The registers of an interrupted thread. One that is blocked in the kernel, as in a slow fsync, counts as stopped: it
 /// will stop before it runs its own code again.
-fn wait_until_stopped(process: &Process, thread: Pid, deadline: Instant) -> io::Result<u64> {
+fn wait_until_stopped(process: &Process, thread: Pid, deadline: Instant) -> io::Result<Registers> {
     loop {
         let late = Instant::now() >= deadline;
-        // Either `running`, or the number of the system call first and the instruction pointer last.
+        // Either `running`, or the number of the system call first and the pointers to the stack and the instruction last.
         let line = fs::read_to_string(process.path(&format!("task/{thread}/syscall")))?;
-        let pointer =
-            line.trim_end().rsplit_once(" 0x").and_then(|(_, hex)| u64::from_str_radix(hex, 16).ok());
+        let mut words = line.trim_end().rsplit(" 0x").map(|hex| u64::from_str_radix(hex, 16).ok());
+        let pointers = words.next().flatten().zip(words.next().flatten());
+        let registers = pointers.map(|(instruction, stack)| Registers { instruction, stack });
         let creating = line.split(' ').next().is_some_and(|call| CREATING_CALLS.contains(&call));
-        match pointer {
-            Some(pointer) if !creating => return Ok(pointer),
+        match registers {
+            Some(registers) if !creating => return Ok(registers),
             // Only a thread that has stopped answers this. An exec has moved its pointer, but not into the vDSO.
-            Some(pointer) if ptrace::getevent(thread).is_ok() => return Ok(pointer),
+            Some(registers) if ptrace::getevent(thread).is_ok() => return Ok(registers),
             _ if late => return Err(io::ErrorKind::WouldBlock.into()),
             _ => thread::sleep(Duration::from_micros(50)),
         }

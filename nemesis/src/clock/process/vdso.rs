@@ -3,8 +3,7 @@
 //! The first write gives the process a private copy of the page, so no other process is affected. Nothing is remembered about a
 //! process: its memory says whether it is patched and which skew it has, which also holds after a fork or an exec.
 //!
-//! The first patch can crash a process, if at that moment a thread is in a signal handler that interrupted the first five
-//! bytes of one of these functions.
+//! The first patch waits until no thread can continue within the five bytes of a jump, also after a signal handler returns.
 
 use std::fs::{self, File};
 use std::io;
@@ -16,8 +15,9 @@ use elf::abi::PT_LOAD;
 use elf::endian::LittleEndian;
 use nix::libc::{AT_SYSINFO_EHDR, EIO};
 
+use super::signal_frames::resumption_points;
 use super::stub::{self, CODE_AT, FUNCTIONS, LENGTH, SEQUENCE_AT, Skew, Stub};
-use super::threads;
+use super::threads::{self, Registers};
 use super::tree::Process;
 
 /// The opcode and the length of `jmp rel32`.
@@ -117,8 +117,8 @@ impl Patch {
         Ok(patched.then_some(Installed { memory, address, bytes }))
     }
 
-    /// Patches a process whose threads are stopped at these addresses.
-    fn install(&self, process: &Process, skew: Skew, stopped_at: &[u64]) -> io::Result<()> {
+    /// Patches a process whose threads are stopped with these registers.
+    fn install(&self, process: &Process, skew: Skew, stopped_at: &[Registers]) -> io::Result<()> {
         let memory = process.memory()?;
         let maps = String::from_utf8_lossy(&fs::read(process.path("maps"))?).into_owned();
         let base = mapping(&maps, "[vdso]")?.start;
@@ -133,7 +133,7 @@ impl Patch {
         }
         let replaced =
             |at: &u64| self.functions.iter().any(|f| (base + f + 1..base + f + JUMP_LENGTH).contains(at));
-        if stopped_at.iter().any(replaced) {
+        if resumption_points(&memory, stopped_at).iter().any(replaced) {
             return Err(io::ErrorKind::WouldBlock.into());
         }
         let mut bytes = self.stub.bytes;
