@@ -1,9 +1,10 @@
 #!/usr/bin/env python3
 """A toy server of fenced logs: fenced_log_server.py PORT FILE [forgets-fences].
 
-Its journal survives a kill, though not a power loss. With `forgets-fences`, it keeps fences only in memory.
+Its journal survives a crash. With `forgets-fences`, it keeps fences only in memory.
 """
 import json
+import os
 import sys
 from collections import defaultdict
 from socketserver import StreamRequestHandler, ThreadingTCPServer
@@ -38,6 +39,7 @@ class Handler(StreamRequestHandler):
                 result = apply(f, key, value)
                 if f in journaled and result != "fenced":
                     journal.write(line)
+                    os.fsync(journal.fileno())
             self.wfile.write(json.dumps(result).encode() + b"\n")
 
 

@@ -8,6 +8,7 @@ from the newest tables among its voters. Any two majorities share a node, so it 
 import argparse
 import asyncio
 import json
+import os
 import random
 import time
 from collections.abc import Awaitable, Callable
@@ -81,6 +82,12 @@ async def receive(reader: asyncio.StreamReader) -> tuple[str, dict[str, str], Js
     return first_line, headers, json.loads(content or "{}")
 
 
+def sync(path: Path) -> None:
+    descriptor = os.open(path, os.O_RDONLY)
+    os.fsync(descriptor)
+    os.close(descriptor)
+
+
 class Member:
     """The connections to one node."""
 
@@ -126,11 +133,13 @@ class Node:
         self.waiting: asyncio.Queue[tuple[str, Json, asyncio.Future[Response]]] = asyncio.Queue()
 
     def save(self, changes: Json) -> None:
-        # The rename keeps the file whole in a kill. To survive a power loss, it would also need fsync.
+        # The rename keeps the file whole in a crash. A power loss undoes whatever was not synced.
         self.state.update(changes)
         temporary = self.file.with_suffix(".new")
         temporary.write_text(json.dumps(self.state))
+        sync(temporary)
         temporary.replace(self.file)
+        sync(self.file.parent)
 
     async def handle_client(self, action: str, request: Json) -> Response:
         if action == "Status":

@@ -1,5 +1,6 @@
-"""A node's files: its term and vote, its snapshot and its log. They survive a kill, but are never synced."""
+"""A node's files: its term and vote, its snapshot and its log. Each change is synced before it counts."""
 import json
+import os
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -24,6 +25,12 @@ class Snapshot(NamedTuple):
 
 def encode(records: list[Any]) -> str:
     return "".join(json.dumps(record) + "\n" for record in records)
+
+
+def sync(path: Path) -> None:
+    descriptor = os.open(path, os.O_RDONLY)
+    os.fsync(descriptor)
+    os.close(descriptor)
 
 
 class Storage:
@@ -78,6 +85,8 @@ class Storage:
         self.entries += entries
         with (self.directory / "log").open("a") as log:
             log.write(encode(entries))
+            log.flush()
+            os.fsync(log.fileno())
 
     def compact(self, snapshot: Snapshot) -> None:
         """Saves the node's own snapshot."""
@@ -107,4 +116,6 @@ class Storage:
     def _replace(self, name: str, records: list[Any]) -> None:
         temporary = self.directory / f"{name}.new"
         temporary.write_text(encode(records))
+        sync(temporary)
         temporary.replace(self.directory / name)
+        sync(self.directory)
