@@ -7,11 +7,12 @@ use std::sync::OnceLock;
 
 use clap::ValueEnum;
 use growler_nemesis::cluster::Unavailable;
+use growler_nemesis::fault::registry::faults;
 use growler_nemesis::stage::Capability;
 use growler_nemesis::{clock, disk, namespace, network};
 use serde::{Deserialize, Serialize};
 
-/// What a cluster file can opt into.
+/// What a cluster file can put around its nodes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Mechanism {
     Namespaces,
@@ -35,6 +36,22 @@ impl Mechanism {
             Capability::Clocks => Some(Self::Clocks),
             Capability::Disks => Some(Self::Disks),
             _ => None,
+        }
+    }
+
+    /// Whether this kind of fault needs it.
+    pub(crate) fn is_needed_by(self, kind: &str) -> bool {
+        faults()
+            .iter()
+            .any(|known| known.name == kind && known.needs.iter().any(|need| Self::of(*need) == Some(self)))
+    }
+
+    /// The kind of fault that it adds to a run's default ones, if any.
+    pub(crate) fn default_kind(self) -> Option<&'static str> {
+        match self {
+            Self::Namespaces => None,
+            Self::Clocks => Some("clock"),
+            Self::Disks => Some("power-loss"),
         }
     }
 

@@ -19,6 +19,7 @@ mod linux;
 #[cfg(target_os = "macos")]
 mod macos;
 pub(crate) mod output_tail;
+pub(crate) mod standby;
 pub(crate) mod supervisor;
 
 use nix::libc;

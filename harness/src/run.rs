@@ -57,7 +57,8 @@ use growler_results::files::phase_kind::PhaseKind;
 use growler_results::files::run::RunFolder;
 use growler_results::files::test_file::{Phase, TestFile};
 use growler_results::history::Recorder;
-use growler_results::verdict::Reason;
+use growler_results::text::visible::without_secrets;
+use growler_results::verdict::{Reason, Verdict};
 pub(crate) use health::{Access, Listener, Outage, Scope};
 pub use load::{Counters, Load, Mode};
 use recording::description;
@@ -73,9 +74,10 @@ use self::recording::node_log::NodeLog;
 use crate::clock::RunClock;
 use crate::error::{Blame, CommandError};
 use crate::interrupt::Interrupt;
+use crate::mechanism::Mechanism;
 use crate::spec::TestSpec;
 use crate::status_file::{self, Record};
-use crate::target::{Connector, enter_namespaces};
+use crate::target::{Connector, Fallback, enter_namespaces};
 
 /// A wait for tables, streams or indexes gets a note in the report if it takes at least this long.
 const NOTABLE_WAIT: Duration = Duration::from_secs(5);
@@ -114,8 +116,11 @@ struct Course {
     first_full_restart_ns: Option<u64>,
     /// The name of the phase in which the user interrupted the run.
     interrupted: Option<String>,
-    /// The violation that the online monitor of `--fail-fast` found.
+    /// The violation that the online monitor found.
     alarm: Option<Alarm>,
+    /// Whether the failure of a node ended the load.
+    has_lost_node: bool,
+    crash_watch: phases::CrashWatch,
     /// The spending cap, such as `--max-requests`, that ended the load.
     cap: Option<CapReached>,
     /// The requests, write units and read units that the caps counted.
@@ -150,19 +155,26 @@ pub(crate) fn prepare_process() {
 
 /// Checks that the faults can be planned and that the machine has enough file descriptors and memory. With a cluster file, it
 /// then enters the Linux namespaces that the faults need, so no thread may have started.
-pub(crate) fn prepare(spec: &TestSpec) -> Result<(), CommandError> {
+pub(crate) fn prepare(spec: &mut TestSpec) -> Result<Fallback, CommandError> {
     let plan = check(spec)?;
     descriptors::check(spec, &plan).environment()?;
     faults::check_memory(spec, &plan).environment()?;
-    if let Some(file) = spec.target.cluster() {
-        enter_namespaces(&file.mechanisms_for(&spec.faults.kinds)).environment()?;
-    }
-    Ok(())
+
+    let mechanisms = |spec: &TestSpec| {
+        spec.target.cluster().map(|file| file.mechanisms_for(&spec.faults.kinds)).unwrap_or_default()
+    };
+    let mut fallback =
+        Fallback::prepare(spec.has_optional_disks(), &mechanisms(spec)).unwrap_or_else(|why| {
+            spec.leave_out(Mechanism::Disks, &why);
+            Fallback::default()
+        });
+    enter_namespaces(&mechanisms(spec)).inspect_err(|e| fallback.take(&format!("{e:#}"))).environment()?;
+    Ok(fallback)
 }
 
 /// Runs one test. Returns an error only if the run could not begin: later failures are part of its verdict.
-pub(crate) fn run_test(spec: TestSpec) -> Result<Finished, CommandError> {
-    prepare(&spec)?;
+pub(crate) fn run_test(mut spec: TestSpec) -> Result<Finished, CommandError> {
+    let mut fallback = prepare(&mut spec)?;
     let panics = crate::panics::Panics::current();
     let mut runtime = tokio::runtime::Builder::new_multi_thread();
     let runtime = runtime
@@ -173,7 +185,7 @@ pub(crate) fn run_test(spec: TestSpec) -> Result<Finished, CommandError> {
         })
         .build()
         .environment()?;
-    let finished = runtime.block_on(async {
+    let ended: Result<_, CommandError> = runtime.block_on(async {
         let mut access = spec.target.access().cloned().unwrap_or_default();
         access.regions = spec.target.regions();
         let connector = match spec.client {
@@ -184,11 +196,11 @@ pub(crate) fn run_test(spec: TestSpec) -> Result<Finished, CommandError> {
             Some(linked) if !linked.is_command() => Interrupt::default(),
             _ => Interrupt::install().environment()?,
         };
-        Ok(Run::begin(spec, connector, interrupt, Progress::new())?.finish().await)
+        Ok(Run::begin(spec, connector, interrupt, Progress::new())?.finish(fallback.is_possible()).await)
     });
     // Do not wait for tasks that still await a response: the verdict is already written.
     runtime.shutdown_background();
-    finished
+    ended?.inspect_err(|error| fallback.take(error)).map_err(anyhow::Error::msg).environment()
 }
 
 impl Run {
@@ -234,14 +246,20 @@ impl Run {
         })
     }
 
-    /// Runs all phases, then checks the history and writes the report.
-    async fn finish(mut self) -> Finished {
+    /// Runs all phases, then checks the history and writes the report. If the run `may_fall_back` and fails before its load,
+    /// it instead removes its directory, and returns that failure.
+    async fn finish(mut self, may_fall_back: bool) -> Result<Finished, String> {
         self.write_test();
         match Heartbeat::start() {
             Ok(_heartbeat) => self.with_system().await,
             Err(e) => self.reasons.push(Reason::environment(format!("cannot start a thread: {e}"))),
         }
         self.close_files();
+        if let Some(error) = self.failure_before_load().filter(|_| may_fall_back) {
+            self.progress.finish();
+            let _ = std::fs::remove_dir_all(self.folder.path());
+            return Err(error);
+        }
         let record = self.take_record();
 
         let context = end::Context {
@@ -252,7 +270,14 @@ impl Run {
             progress: self.progress,
             custom: self.custom,
         };
-        end::finish(context, self.folder, record).await
+        Ok(end::finish(context, self.folder, record).await)
+    }
+
+    fn failure_before_load(&self) -> Option<String> {
+        let is_before_load =
+            PhaseKind::WarmUp.find(&self.test.timings).is_none() && !self.interrupt.requested();
+        let failure = self.reasons.iter().find(|reason| reason.verdict == Verdict::Environment);
+        failure.filter(|_| is_before_load).map(|reason| without_secrets(&reason.text))
     }
 
     /// The log of requests and responses, with the secrets to redact from it. `None` with an external client.

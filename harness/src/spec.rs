@@ -82,6 +82,9 @@ pub(crate) use waits::{CATCH_UP_DEFAULT, Deadlines, TABLE_WAIT_DEFAULT, TTL_WAIT
 /// The fraction of the main phase in which a random plan has some fault active.
 const COVER: f64 = 0.4;
 
+/// The minimum fault window to fall back on, if a cluster file's run with scenarios is too short to be planned with its own.
+const SHORTEST_STEP: Duration = Duration::from_millis(1_500);
+
 /// One test run.
 #[derive(Debug, Clone)]
 pub(crate) struct TestSpec {
@@ -113,7 +116,7 @@ pub(crate) struct TestSpec {
     pub(crate) deadlines: Deadlines,
     /// The guarantees that a restored table is checked against.
     pub(crate) restores: Restores,
-    /// Whether the first certain violation ends the run. A watch chooses this itself.
+    /// Whether the first certain violation ends the run at once. A watch chooses this itself.
     pub(crate) fail_fast: bool,
     /// The source of every random choice.
     pub(crate) seeds: Seeds,
@@ -229,6 +232,40 @@ impl TestSpec {
         }
     }
 
+    /// The same for a random plan. One that only stands in for scenarios has shorter faults, if the usual ones do not fit.
+    pub(crate) fn random_request(&self, spares: &[String], main_start: Duration) -> PlanRequest {
+        let mut request = self.plan_request(spares, main_start);
+        if self.faults.scenarios.is_some()
+            && self.target.cluster().is_some()
+            && request.random_plan().is_err()
+        {
+            request.min_window_ns = request.min_window_ns.min(nanoseconds(SHORTEST_STEP));
+        }
+        request
+    }
+
+    /// Whether a scenario may send hundreds of writes to an isolated node.
+    pub(crate) fn may_flood(&self) -> bool {
+        let is_wanted = match &self.faults.scenarios {
+            Some(Scenarios::Written(script)) => {
+                script.iter().flat_map(|scenario| &scenario.steps).any(|step| step.flood)
+            }
+            Some(Scenarios::BuiltIn) => self.scenario_settings(Duration::ZERO).is_thorough(),
+            None => false,
+        };
+        is_wanted && self.target.is_ours() && !self.load.is_capped()
+    }
+
+    /// Whether a certain violation ends the load. A baseline, `--expect`, an audit and the cases of `api` need all findings.
+    pub(crate) fn ends_early(&self) -> bool {
+        let TestOptions { time, longest_load, expect, .. } = &self.options;
+        let needs_all = self.baseline.is_some()
+            || !expect.is_empty()
+            || longest_load.is_some()
+            || self.workload.name == API;
+        self.fail_fast || (time.is_none() && !needs_all)
+    }
+
     /// The settings with which scenarios are chosen and run. `main_start` is the end of the warm-up, since the start of the run.
     pub(crate) fn scenario_settings(&self, main_start: Duration) -> ScenarioSettings {
         let script = self.faults.script();
@@ -250,6 +287,7 @@ impl TestSpec {
             earliest_end,
             is_brief: self.target.store().is_some() && self.load.time <= TIME_DEFAULT,
             has_named_kinds: !self.options.faults.is_empty(),
+            optional_kinds: self.optional_kinds(),
             reports_leaders: self.target.reports_leaders(),
             spares: self.target.nodes().len() - self.target.founders().len(),
             has_maintenance: !self.faults.maintenance.is_empty(),

@@ -28,7 +28,7 @@ pub(crate) use stack::removal::remove_abandoned as remove_abandoned_stacks;
 
 pub(crate) use bundled::{AdminClient, Bundled, BundledOptions, FatalError, SECRET};
 pub(crate) use cluster::{
-    FailedHeals, HealthProbes, Maintainer, OwnCluster, Page, Trial, Unhealthy, enter_namespaces,
+    FailedHeals, Fallback, HealthProbes, Maintainer, OwnCluster, Page, Trial, Unhealthy, enter_namespaces,
 };
 pub(crate) use connector::Connector;
 pub(crate) use disk_faults::DiskFaults;
@@ -85,7 +85,7 @@ impl System {
             Target::Cluster(file) => {
                 let seed = spec.seeds.stream("packets");
                 let cluster = OwnCluster::start(file, &logs, &spec.faults.kinds, seed).await?;
-                cluster.require_faults(&spec.faults.kinds).await?;
+                cluster.require_faults(&spec.required_kinds()).await?;
                 Ok(Self::Cluster(cluster))
             }
             Target::Endpoints(endpoints) => {
@@ -198,6 +198,30 @@ impl System {
             local_exit(exit, last_line, clock)
         });
         exits.chain(others).chain([NodeEvent::End { at: clock.time_of(end) }]).collect()
+    }
+
+    /// The exits and alarms that [`Self::take_events`] will return, as far as they are known. An alarm is previewed only once.
+    pub(crate) fn preview_failures(&self, clock: RunClock) -> Vec<NodeEvent> {
+        let exit = |node: String| {
+            let time = clock.time_of(self.own_exit_time(&node)?);
+            let kind = ExitKind::OfStartedNode;
+            Some(NodeEvent::Exit(Exit {
+                node,
+                kind,
+                status: None,
+                last_line: None,
+                last_seen: time,
+                noticed: time,
+                returned: None,
+            }))
+        };
+        let others = self.own_cluster().map(|cluster| cluster.preview_failures(clock)).unwrap_or_default();
+        self.nodes().into_iter().filter_map(exit).chain(others).collect()
+    }
+
+    /// The interventions so far, which may explain those.
+    pub(crate) fn preview_interventions(&self, clock: RunClock) -> Vec<NodeEvent> {
+        self.own_cluster().map(|cluster| cluster.preview_interventions(clock)).unwrap_or_default()
     }
 
     pub(crate) fn disk_faults(&self) -> Arc<DiskFaults> {

@@ -38,6 +38,7 @@ fn generate(name: &str) -> String {
         ["plans"] => catalogues::plans(),
         ["scenarios"] => catalogues::scenarios(),
         ["replica-scenarios"] => catalogues::replica_scenarios(),
+        ["state-scenarios"] => catalogues::state_scenarios(),
         ["lag-scenarios"] => catalogues::lag_scenarios(),
         ["disk-error-scenarios"] => catalogues::disk_error_scenarios(),
         ["disk-scenarios"] => catalogues::disk_scenarios(),

@@ -19,6 +19,7 @@ mod convergence;
 mod crash_points;
 mod credentials;
 mod custom_models;
+mod default_faults;
 mod directories;
 mod disk_faults;
 mod durability;

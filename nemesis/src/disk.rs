@@ -178,6 +178,10 @@ impl CrashPoints for FuseDisks {
         self.redirect(node, |device| device.turn = turn);
     }
 
+    fn tear_latest_write(&self, node: &str) {
+        self.redirect(node, |device| device.volume.tears_latest_write = true);
+    }
+
     fn take_undone(&self, node: &str) -> Option<Undone> {
         self.mounts.get(node)?.shared.device.lock().as_mut()?.undone.take()
     }

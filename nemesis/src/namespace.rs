@@ -58,7 +58,10 @@ pub(crate) fn has_network() -> bool {
 }
 
 /// The kernel moves only the calling thread, so any other would stay on the host.
-fn single_thread() -> Result<(), Unavailable> {
+///
+/// # Errors
+/// When this process has several threads.
+pub fn single_thread() -> Result<(), Unavailable> {
     let threads = fs::read_dir("/proc/self/task").map_err(|e| {
         Unavailable::new(format!("cannot read /proc/self/task: {e}")).with_remedy("mount /proc")
     })?;

@@ -12,6 +12,7 @@
 
 mod activity;
 pub mod catalogue;
+pub mod combination;
 mod composition;
 mod condition;
 pub mod crash_sites;
@@ -22,9 +23,11 @@ mod goals;
 pub mod lag;
 pub mod messages;
 pub mod omission;
+mod rhythm;
 mod roles;
 pub mod scheduler;
 pub mod settings;
+pub mod states;
 pub mod step;
 pub mod stored_plan;
 #[cfg(test)]

@@ -55,6 +55,8 @@ pub struct Site {
 #[serde(rename_all = "kebab-case")]
 pub enum Moment {
     Before,
+    /// Of a write that crosses a sector. A power loss leaves only its first sectors.
+    Within,
     After,
 }
 

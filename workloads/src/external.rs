@@ -136,6 +136,13 @@ impl ExternalWorkload {
         }
     }
 
+    /// The call that deletes the key of a probe's write. None unless the workload is of registers.
+    #[must_use]
+    pub fn probe_deletion(&self, key: String) -> Option<Call> {
+        matches!(self.object, Object::Register)
+            .then(|| Call::new(DELETE, Some(key), Value::Null, Returns::Nothing))
+    }
+
     /// The call that carries out `op`. None if the protocol cannot express it.
     #[must_use]
     pub fn call(&self, op: &Invocation) -> Option<Call> {

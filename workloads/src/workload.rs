@@ -331,6 +331,15 @@ pub struct Witness {
     pub read: Invocation,
 }
 
+/// How a workload reads and deletes any of its keys. Neither operation has a key yet.
+#[derive(Debug, Clone, PartialEq)]
+pub struct Deletion {
+    /// Shows what the key holds.
+    pub read: Invocation,
+    /// Removes the key.
+    pub delete: Invocation,
+}
+
 /// What the active faults do, as far as a generator adapts to it. Nodes are given by their indexes.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Disturbance {
@@ -398,6 +407,23 @@ pub trait Generator: Send {
     /// [`Generator::finish`].
     fn witness(&mut self) -> Option<Witness> {
         None
+    }
+
+    /// A write of a fresh key that nothing reads, for a workload without witnesses. It shows that the system takes writes while all
+    /// keys in use refuse them. Not called after [`Generator::finish`].
+    fn fresh_write(&mut self) -> Option<Invocation> {
+        None
+    }
+
+    /// None unless the workload can delete its keys.
+    fn deletion(&mut self) -> Option<Deletion> {
+        None
+    }
+
+    /// Replaces the keys in use, and returns all keys so far that may be deleted. A key that a checkpoint has left undecided or
+    /// wrong is not among them. Only called if there is a [`Generator::deletion`].
+    fn retire_keys(&mut self) -> Vec<Key> {
+        Vec::new()
     }
 
     /// An operation for the noisy table, if the workload has one. Not called after [`Generator::finish`].

@@ -48,7 +48,7 @@ const FAILURE_PAUSE: Duration = Duration::from_secs(2);
 
 /// Watches until the time is over or a signal comes.
 pub(crate) fn watch(options: WatchOptions, test: TestOptions) -> Result<Verdict, CommandError> {
-    let settings = Settings::resolve(options, test)?;
+    let mut settings = Settings::resolve(options, test)?;
     let (options, spec) = (&settings.options, &settings.spec);
     if let Some(folder) = &options.check_window {
         return check_window(spec.clone(), folder);
@@ -67,16 +67,18 @@ pub(crate) fn watch(options: WatchOptions, test: TestOptions) -> Result<Verdict,
     }
     // Before growler enters its namespaces.
     let listener = options.metrics.bind().environment()?;
-    prepare(spec)?;
+    let mut fallback = prepare(&mut settings.spec)?;
     let _heartbeat = Heartbeat::start().environment()?;
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build().environment()?;
     let reporter = Arc::new(Reporter::new(metrics, alarms));
+    let mut start_error = None;
     let verdict = runtime.block_on(async {
         listener.map(|listener| listener.serve(&reporter.metrics)).transpose().environment()?;
-        run(&settings, &reporter).await
+        run(&settings, &reporter, &mut start_error).await
     });
     reporter.alarms.finish();
     runtime.shutdown_background();
+    start_error.iter().for_each(|error| fallback.take(error));
     verdict
 }
 
@@ -98,15 +100,24 @@ fn outlook(settings: &Settings) -> Vec<String> {
     lines
 }
 
-async fn run(settings: &Settings, reporter: &Arc<Reporter>) -> Result<Verdict, CommandError> {
+/// If the system does not start, `start_error` gets the reason.
+async fn run(
+    settings: &Settings,
+    reporter: &Arc<Reporter>,
+    start_error: &mut Option<String>,
+) -> Result<Verdict, CommandError> {
     let Settings { options, spec, .. } = settings;
     let interrupt = Interrupt::install().environment()?;
     outlook(settings).iter().for_each(|line| say(line));
     let carried = options.carried_keys.into();
     let session = tokio::select! {
-        session = Session::start(spec, carried, options.outage_after, reporter.clone(), interrupt.clone()) => session?,
+        session = Session::start(spec, carried, options.outage_after, reporter.clone(), interrupt.clone()) => session,
         () = interrupt.wait(), if spec.target.can_abandon_start() => return Ok(Verdict::Interrupted),
     };
+    if let Err(CommandError::Environment(error)) = &session {
+        *start_error = Some(format!("{error:#}")).filter(|_| !interrupt.requested());
+    }
+    let session = session?;
     let (queue, queued) = mpsc::channel(1);
     let verdicts = Verdicts::new(settings, Arc::clone(reporter), interrupt.clone());
     let checks = tokio::spawn(verdicts.check_all(queued));

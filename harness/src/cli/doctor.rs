@@ -19,7 +19,7 @@ use crate::mechanism::Mechanism;
 use crate::run::try_client;
 use crate::spec::{ClusterFile, What, duration, key_value};
 use crate::supported_workloads::{Offer, Survey, survey};
-use crate::target::{OwnCluster, Trial, enter_namespaces};
+use crate::target::{Fallback, OwnCluster, Trial, enter_namespaces};
 
 const LOAD: &str = "A run sends requests as fast as the server responds; limit them with --rate, --max-requests, \
      --max-write-units and --max-read-units.";
@@ -117,6 +117,26 @@ impl DoctorCommand {
         growler_nemesis::fault::registry::faults().iter().map(|kind| kind.name).filter(is_chosen).collect()
     }
 
+    fn possible_faults(&self, file: &ClusterFile) -> Vec<String> {
+        let kinds = self.chosen_faults(file).into_iter();
+        kinds
+            .filter(|kind| file.lacks(kind).is_none() && file.unavailable(kind).is_none())
+            .map(str::to_owned)
+            .collect()
+    }
+
+    /// As in a test, the file goes without its default disks if it cannot work with them.
+    fn prepare_fallback(&self, file: &mut ClusterFile) -> Fallback {
+        let is_named = self.faults.iter().any(|kind| Mechanism::Disks.is_needed_by(kind));
+        let are_optional = file.defaults.contains(&Mechanism::Disks) && !is_named;
+        let possible = self.possible_faults(file);
+        let prepared = match file.risk_of_user_namespace(&possible).filter(|_| are_optional) {
+            Some(why) => Err(why),
+            None => Fallback::prepare(are_optional, &file.mechanisms_for(&possible)),
+        };
+        prepared.inspect_err(|why| file.leave_out(Mechanism::Disks, why)).unwrap_or_default()
+    }
+
     pub(crate) fn run(self) -> Result<Verdict, CommandError> {
         if let Some(mechanism) = self.probe {
             super::print_json(&mechanism.probe_here()).internal()?;
@@ -124,18 +144,20 @@ impl DoctorCommand {
         }
         let runtime = || tokio::runtime::Builder::new_current_thread().enable_all().build().environment();
         if let Some(path) = &self.cluster {
-            let file = Arc::new(ClusterFile::read(path, &self.var).usage()?.without_spares());
+            let mut file = ClusterFile::read(path, &self.var).usage()?.without_spares();
             if !file.has_user_client() {
                 self.access.check(file.client_urls())?;
             }
             // Probes connect to the nodes' own endpoints, in any protocol.
             self.access.check_for_client(file.urls())?;
-            let kinds = self.chosen_faults(&file).into_iter();
-            let possible =
-                kinds.filter(|kind| file.lacks(kind).is_none() && file.unavailable(kind).is_none());
-            let possible: Vec<_> = possible.map(str::to_owned).collect();
-            enter_namespaces(&file.mechanisms_for(&possible)).environment()?;
-            return runtime()?.block_on(self.try_out(&file, &possible));
+            let mut fallback = self.prepare_fallback(&mut file);
+            let possible = self.possible_faults(&file);
+            let tried = enter_namespaces(&file.mechanisms_for(&possible)).environment();
+            let tried = tried.and_then(|()| runtime()?.block_on(self.try_out(&Arc::new(file), &possible)));
+            if let Err(CommandError::Environment(error)) = &tried {
+                fallback.take(&format!("{error:#}"));
+            }
+            return tried;
         }
         let runtime = runtime()?;
         match &self.endpoint {
@@ -231,9 +253,14 @@ impl DoctorCommand {
             untried.iter().for_each(|what| super::print(&format!("{:<18} {what}", "not tried")));
             troubles.iter().for_each(|trouble| super::print(&format!("LEFT BEHIND: {trouble}")));
         }
+        let is_by_default = |trial: &Trial| {
+            self.faults.is_empty() && file.defaults.iter().any(|one| one.is_needed_by(&trial.fault))
+        };
         Ok(match chosen.is_empty() || trials.iter().any(|trial| trial.works) {
             _ if interrupt.requested() => Verdict::Interrupted,
-            true if is_sound && !trials.iter().any(|trial| trial.is_host_unfit) => Verdict::Pass,
+            true if is_sound && !trials.iter().any(|trial| trial.is_host_unfit && !is_by_default(trial)) => {
+                Verdict::Pass
+            }
             _ => Verdict::Environment,
         })
     }

@@ -1,10 +1,10 @@
 //! Pauses and stops the load and the nemesis.
 //!
-//! The *online monitor* of `--fail-fast` checks the history while it grows. It raises the *alarm* at a *certain* violation: one
+//! The *online monitor* checks the history while it grows. It raises the *alarm* at a *certain* violation: one
 //! that no later event can explain.
 //!
-//! Two things can end a run early: the user ([`Interrupt`]), and a certain violation ([`super::fail_fast`]). [`EarlyEnd`]
-//! waits for either.
+//! Three things end a run at once: the user ([`Interrupt`]), the loss of a node, and with `--fail-fast` the alarm
+//! ([`super::fail_fast`]). [`EarlyEnd`] waits for any.
 
 use std::sync::Arc;
 
@@ -24,27 +24,35 @@ pub(crate) struct Control {
 #[derive(Debug, Clone)]
 pub(crate) struct EarlyEnd {
     interrupt: Interrupt,
+    /// Never raised without `--fail-fast`.
     signal: AlarmSignal,
+    has_lost_node: Arc<watch::Sender<bool>>,
 }
 
 impl EarlyEnd {
-    /// Waits for an interruption or a certain violation, which may never come.
+    /// Waits for the end, which may never come.
     pub(crate) async fn comes(&self) {
+        let mut has_lost_node = self.has_lost_node.subscribe();
         tokio::select! {
             biased;
             () = self.interrupt.wait() => (),
             () = self.signal.raised() => (),
+            _ = has_lost_node.wait_for(|is_lost| *is_lost) => (),
         }
     }
 }
 
 impl Control {
     /// Creates the controls of a run. With `watching`, it also starts the thread of the online monitor.
-    pub(crate) fn new(interrupt: Interrupt, watching: Option<Watching>) -> std::io::Result<Self> {
+    pub(crate) fn new(
+        interrupt: Interrupt,
+        watching: Option<Watching>,
+        fails_fast: bool,
+    ) -> std::io::Result<Self> {
         let watcher = watching.map(Watcher::start).transpose()?;
-        let signal = watcher.as_ref().map_or_else(AlarmSignal::never, Watcher::signal);
+        let signal = watcher.as_ref().filter(|_| fails_fast).map_or_else(AlarmSignal::never, Watcher::signal);
         Ok(Self {
-            early_end: EarlyEnd { interrupt, signal },
+            early_end: EarlyEnd { interrupt, signal, has_lost_node: Arc::default() },
             watcher,
             workers: watch::Sender::new(Mode::Go),
             nemesis: watch::Sender::new(false),
@@ -84,7 +92,12 @@ impl Control {
 
     /// The violation that has become certain, if one has.
     pub(crate) fn alarm(&self) -> Option<Alarm> {
-        self.early_end.signal.alarm()
+        self.watcher.as_ref()?.signal().alarm()
+    }
+
+    /// Ends the run at once, because a node has crashed.
+    pub(crate) fn note_lost_node(&self) {
+        self.early_end.has_lost_node.send_replace(true);
     }
 
     /// Stops the online monitor. Call it before the final reads, because an incomplete set of them proves nothing.

@@ -11,6 +11,7 @@ pub(crate) mod carried_registers;
 mod dynamodb;
 mod external;
 pub(crate) mod fault_target;
+mod impatient;
 pub(crate) mod leadership;
 pub(crate) mod probing;
 
@@ -84,6 +85,14 @@ pub(crate) trait Driver: Criteria {
     fn reader(&self, node: usize) -> anyhow::Result<Box<dyn Executor>> {
         self.executor(node)
     }
+
+    /// Opens an executor of `node` that gives up on each response almost at once, so that many writes are open together.
+    fn impatient(&self, node: usize) -> anyhow::Result<Box<dyn Executor>> {
+        Ok(Box::new(impatient::Impatient(self.executor(node)?)))
+    }
+
+    /// Deletes the keys that probes have written beside the workload's, as far as the system serves that.
+    async fn delete_probe_keys(&self) {}
 
     /// Whether the executors report the session with the system in which each operation ran. Known after the set-up.
     fn has_sessions(&self) -> bool {

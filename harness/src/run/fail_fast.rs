@@ -1,4 +1,5 @@
-//! `--fail-fast`: checks the history as it is recorded, and ends the run at a certain violation.
+//! Checks the history as it is recorded, so that a certain violation can end the run: at once with `--fail-fast`, and soon
+//! without `--time`.
 //!
 //! The load passes each event on under the lock that orders the history. A thread of its own, the *monitor*, runs the
 //! workload's checks on them ([`periodic_check`]), and no worker waits for it. If [`BACKLOG`] events ever queue up, the
@@ -6,8 +7,8 @@
 //! event can explain them, and they will not be allowed. Only such a finding raises the *alarm*.
 //!
 //! An alarm ends the load as `--time` would: open operations complete or time out, active faults are healed, and later
-//! ones are skipped. Recovery is neither awaited nor checked. Final reads follow if the system serves them soon: they
-//! distinguish a stale read from a lost write. Then the whole history is checked as usual, and only that check decides
+//! ones are skipped. With `--fail-fast`, recovery is neither awaited nor checked, and final reads follow only if the system
+//! serves them soon: they distinguish a stale read from a lost write. Then the whole history is checked as usual, and only that check decides
 //! the verdict. If it does not confirm the alarm, that is a bug in growler ([`contradiction`]).
 
 mod periodic_check;
@@ -50,9 +51,9 @@ pub(crate) struct Watching {
 }
 
 impl Watching {
-    /// Prepares a monitor that runs `checks`. `None` without `--fail-fast`.
+    /// Prepares a monitor that runs `checks`. `None` if no violation ends the run early.
     pub(crate) fn of(spec: &TestSpec, checks: impl FnOnce() -> Vec<Box<dyn Check>>) -> Option<Self> {
-        spec.fail_fast.then(|| Self::new(subject(spec), checks()))
+        spec.ends_early().then(|| Self::new(subject(spec), checks()))
     }
 
     fn new(subject: Subject<'_>, checks: Vec<Box<dyn Check>>) -> Self {
@@ -240,7 +241,7 @@ impl Watcher {
         let ended = tokio::time::timeout(LAST_CHECK, self.ended).await;
         let alarm = self.alarm.borrow().clone();
         let defect = matches!(ended, Ok(Err(_))).then(|| {
-            "--fail-fast: the monitor panicked. The check of the whole history does not depend on it, but \
+            "the online monitor panicked. The check of the whole history does not depend on it, but \
              this is a bug in growler, not in the system under test: please report it with the history"
                 .to_owned()
         });
@@ -312,7 +313,7 @@ pub(crate) fn contradiction(
         return None;
     }
     Some(format!(
-        "--fail-fast: {}, and the check of the whole history finds none there. One of the two is wrong. \
+        "the online monitor says that {}, and the check of the whole history finds none there. One of the two is wrong. \
          This is a bug in growler, not in the system under test: please report it with the history",
         alarm.describe()
     ))

@@ -16,17 +16,14 @@ use std::time::Duration;
 use growler_nemesis::agent::plans::fit_to_agents;
 use growler_nemesis::cluster::Cluster;
 use growler_nemesis::fault::properties::Property;
+use growler_nemesis::planner::skew::limit_skew;
 use growler_nemesis::stage::Capability;
 use growler_plan::{FaultEntry, Plan};
 use rand::SeedableRng;
 use rand::rngs::ChaCha8Rng;
 use rand::seq::IndexedRandom;
 
-use crate::clock::nanoseconds;
 use crate::spec::{Scenarios, Target, TestSpec, needs};
-
-/// The minimum fault window to fall back on, if a cluster file's run with scenarios is too short to be planned with its own.
-const SHORTEST_STEP: Duration = Duration::from_millis(1_500);
 
 /// The length of the main phase that [`plan`] covers, in minimum fault windows: some minutes by default. Suites and audits
 /// make that plan many times.
@@ -128,7 +125,7 @@ pub(crate) fn timed(spec: &TestSpec, cluster: &dyn Cluster, main_start_ns: u64) 
     Ok(plan)
 }
 
-/// Adapts randomly drawn faults to the cluster file: to its per-node custom faults, and to what its agents can inject.
+/// Adapts randomly drawn faults to the cluster file: to its per-node custom faults, to `max-skew`, and to what its agents can inject.
 struct ClusterFit {
     target: Target,
     rng: ChaCha8Rng,
@@ -152,6 +149,9 @@ impl ClusterFit {
             let founders: Vec<_> = file.nodes.iter().filter(|(_, node)| !node.is_spare).collect();
             fault.targets.extend(founders.choose(&mut self.rng).map(|(name, _)| (*name).clone()));
         }
+        if let Some(limit) = file.max_skew {
+            limit_skew(fault, limit);
+        }
         if file.has_agents() {
             fit_to_agents(fault);
         }
@@ -161,11 +161,7 @@ impl ClusterFit {
 /// Draws a plan from the run's recipe, or else at random from its seed. With `cluster`, it also plans membership changes.
 fn draw(spec: &TestSpec, cluster: Option<&dyn Cluster>, main_start_ns: u64) -> anyhow::Result<Plan> {
     let spares = cluster.map(Cluster::spares).unwrap_or_default();
-    let mut request = spec.plan_request(&spares, Duration::from_nanos(main_start_ns));
-    if spec.faults.scenarios.is_some() && spec.target.cluster().is_some() && request.random_plan().is_err() {
-        request.min_window_ns = request.min_window_ns.min(nanoseconds(SHORTEST_STEP));
-    }
-
+    let request = spec.random_request(&spares, Duration::from_nanos(main_start_ns));
     if let Some(cluster) = cluster.filter(|_| Property::UsesSpares.holds_for_any(&request.kinds)) {
         return Ok(request.random_plan_for(cluster)?);
     }

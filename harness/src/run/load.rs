@@ -15,8 +15,10 @@ pub(crate) mod burst;
 mod cases;
 mod checkpoints;
 mod counters;
+mod emptying;
 mod events;
 mod extra_clients;
+mod flood;
 pub(crate) mod followers;
 pub(crate) mod members;
 pub(crate) mod minimums;
@@ -53,6 +55,7 @@ use tokio::sync::{Notify, mpsc, watch};
 pub(crate) use self::cases::FinalLimit;
 use self::checkpoints::Checkpoints;
 pub use self::counters::Counters;
+use self::emptying::Emptying;
 pub(crate) use self::events::{completions, invoked};
 pub(crate) use self::extra_clients::{Crowd, Member, Purpose};
 use self::minimums::Minimums;
@@ -90,6 +93,7 @@ struct Source {
     long_lags: Vec<std::ops::Range<u64>>,
     minimums: Minimums,
     checkpoints: Checkpoints,
+    emptying: Emptying,
     /// None if stale final reads are not repeated.
     stale_finals: Option<StaleFinals>,
     /// None unless a check compares the history's times with the servers' clocks.
@@ -151,6 +155,7 @@ impl Load {
                 long_lags: Vec::new(),
                 minimums: Minimums::default(),
                 checkpoints: Checkpoints::default(),
+                emptying: Emptying::default(),
                 stale_finals: None,
                 clock_jumps: None,
                 is_ending: false,
@@ -339,7 +344,7 @@ impl Load {
     }
 
     /// Records the invocations of the burst's or witness's operation that `choose` returns, addressed to `node`, and uses up an
-    /// arrival. `None` if `choose` returns none, the final reads have begun, or the mode is not `Go`.
+    /// arrival. `None` if `choose` returns none, the final reads have begun, the store is being emptied, or the mode is not `Go`.
     fn begin_aimed(
         &self,
         client: u64,
@@ -349,7 +354,7 @@ impl Load {
     ) -> Option<Invoked> {
         let context = self.context(client);
         let mut source = self.source.lock();
-        if source.is_ending || *self.mode.borrow() != Mode::Go {
+        if source.is_ending || source.emptying.is_active() || *self.mode.borrow() != Mode::Go {
             return None;
         }
         let op = Invocation { node: Some(node), ..choose(&mut *source.generator)? };

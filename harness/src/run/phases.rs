@@ -3,10 +3,11 @@
 //! A phase returns `Break` if the run is cut short. The main phase and the recovery still follow, because they stop the
 //! workers and heal the faults. Only their waiting for the load, and the final reads, are left out.
 //!
-//! The *online monitor* of `--fail-fast` checks the history while it grows, and raises an *alarm* at a violation. A *cap* is a
+//! The *online monitor* checks the history while it grows, and raises an *alarm* at a violation. A *cap* is a
 //! limit on a run's requests or capacity units, such as `--max-requests`. The *placement* says which nodes hold each partition's
 //! replicas.
 
+mod crash_watch;
 mod heals;
 mod last_probe;
 mod nemesis;
@@ -27,6 +28,7 @@ use growler_results::verdict::node_events::{NodeEvent, Time};
 use growler_workloads::descriptor::TableKind;
 use tokio::task::JoinSet;
 
+pub(super) use self::crash_watch::CrashWatch;
 use self::nemesis::NemesisTask;
 use self::tasks::{MainPlan, Tasks};
 use super::control::Control;
@@ -183,9 +185,12 @@ impl Run {
         let is_cut_short = flow.is_break() || self.interrupt.requested();
         // A run that is cut short must also stop the online monitor, and record its alarm.
         tasks.control.stop_monitoring();
-        let alarmed = self.heed(&tasks.control);
+        let alarmed = (self.spec.fail_fast && self.heed(&tasks.control)) || self.course.has_lost_node;
         if is_cut_short {
             return;
+        }
+        if self.course.has_lost_node && !self.can_read_after_crash(scene.system) {
+            return self.node_log.append(NodeEvent::FinalReadsSkipped);
         }
 
         if alarmed || self.test.heal_failed || self.probe_after_load(scene, load_end).await {
@@ -208,11 +213,11 @@ impl Run {
     async fn finish_control(&mut self, control: Control) {
         let watched = control.finish().await;
         self.course.alarm = self.course.alarm.take().or(watched.alarm);
-        self.test.notes.extend(watched.warning.into_iter().map(Note::remark));
+        self.test.notes.extend(watched.warning.into_iter().filter(|_| self.spec.fail_fast).map(Note::remark));
         self.reasons.extend(watched.defect.into_iter().map(Reason::internal));
     }
 
-    /// Runs the final reads. `alarmed` means that `--fail-fast` has found a violation, which shortens their time limit.
+    /// Runs the final reads. `alarmed` means that the run must end at once, which shortens their time limit.
     async fn read_finally(
         &mut self,
         scene: &Scene<'_>,
@@ -246,7 +251,7 @@ impl Run {
     }
 
     /// The time limit of the final reads, including `catch_up` for lagging streams, indexes or regions. While reads succeed, it
-    /// extends by the run's duration so far. If `alarmed` (by `--fail-fast`), it is only the time to settle plus a
+    /// extends by the run's duration so far. If `alarmed`, it is only the time to settle plus a
     /// short wait, or `--recovery` if the user set that.
     fn final_reads_limit(&self, catch_up: Duration, alarmed: bool) -> FinalLimit {
         // The violation is already found, so only stale reads are waited for.
@@ -263,7 +268,7 @@ impl Run {
     }
 
     /// Lets the load run until `end`. Returns `Continue` earlier if there is nothing more to test, a cap is reached, or
-    /// `--fail-fast` raises its alarm. Returns `Break` on an interruption, a panic or a failure of the environment.
+    /// a violation is certain. Returns `Break` on an interruption, a panic or a failure of the environment.
     async fn until(
         &mut self,
         end: Duration,
@@ -278,8 +283,8 @@ impl Run {
             }
             tokio::select! {
                 () = control.early_end().comes() => {
-                    // A violation that `--fail-fast` found ends only the load: the final reads still follow.
-                    let alarmed = !self.interrupt.requested() && self.heed(control);
+                    // A violation ends only the load: the final reads still follow.
+                    let alarmed = !self.interrupt.requested() && (self.course.has_lost_node || self.heed(control));
                     return if alarmed { Continue(()) } else { Break(EndReason::Interrupted) };
                 }
                 () = tokio::time::sleep(left.min(LOOK_EVERY)) => (),
@@ -300,6 +305,9 @@ impl Run {
                 self.reasons.push(Reason::environment(lapse));
                 return Break(EndReason::Environment);
             }
+            if self.heed(control) || self.heed_crashes(scene.system, control) {
+                return Continue(());
+            }
             if let Some(reason) = self.dead_end(scene).map(str::to_owned) {
                 self.progress.say(&format!("{reason}: the load ends here"));
                 self.test.timings.stopped_early = Some(StoppedEarly { at_ns: self.clock.now_ns(), reason });
@@ -312,7 +320,7 @@ impl Run {
         }
     }
 
-    /// Returns whether `--fail-fast` has raised its alarm. The first time, it also reports and records the early stop.
+    /// Returns whether the online monitor has raised its alarm. The first time, it also reports and records the early stop.
     fn heed(&mut self, control: &Control) -> bool {
         let Some(alarm) = control.alarm() else { return false };
         if self.course.alarm.is_none() {

@@ -9,7 +9,7 @@ use std::time::Duration;
 use growler_checker::finding::{Note, NoteKind};
 use growler_nemesis::scenario::scheduler::ScenarioReport;
 use growler_nemesis::scenario::stored_plan::StoredPlan;
-use growler_plan::Plan;
+use growler_plan::{FaultOutcome, Plan};
 use growler_results::files::node_records::recoveries;
 use growler_results::files::phase_kind::PhaseKind;
 use growler_results::files::test_file::TestFile;
@@ -29,6 +29,9 @@ use crate::interrupt::Interrupt;
 use crate::spec::{ClusterFile, TestSpec, missing_crash_points};
 use crate::target::OwnCluster;
 
+const NO_CRASH: &str = "the run was stopped for a crash that its whole node log does not show. This is a bug in growler, not in \
+                        the system under test: please report it with the run's directory";
+
 /// All that a run's verdict needs besides the history and the options. A watch serializes it for the child process that checks
 /// the window, so serde must not skip any field.
 #[derive(Debug, Serialize, Deserialize)]
@@ -46,7 +49,7 @@ pub(super) struct Record {
 pub(super) struct LoadRecord {
     /// The functions that must succeed.
     pub(super) functions: Vec<String>,
-    /// The requested kinds of fault.
+    /// The kinds of fault that must take effect.
     pub(super) faults: Vec<String>,
     /// What the nemesis did.
     pub(super) plan: Option<Plan>,
@@ -63,7 +66,7 @@ pub(super) struct LoadRecord {
     /// Whether only the system can be to blame for final reads that fail.
     pub(super) must_serve_final_reads: bool,
     pub(super) cut: Option<Cut>,
-    /// The violation that `--fail-fast` saw.
+    /// The violation that the online monitor saw.
     pub(super) alarm: Option<Alarm>,
     pub(super) elapsed: Duration,
 }
@@ -98,6 +101,12 @@ impl Run {
         self.note_disruptions();
 
         let nodes = self.node_log.read(judge_nodes);
+        let is_explained =
+            !nodes.crashes.is_empty() || nodes.exited_under_skew.is_some() || !nodes.environment.is_empty();
+        if self.course.has_lost_node && !is_explained {
+            self.reasons.push(Reason::internal(NO_CRASH.to_owned()));
+        }
+        self.note_void_kinds();
         let load = self.load_record(&nodes);
         let end = self.end(&nodes);
         if let Some(plan) = &self.course.plan {
@@ -113,13 +122,27 @@ impl Run {
         Record { test, end, load }
     }
 
+    /// Records the optional kinds of fault that were tried, and never took effect.
+    fn note_void_kinds(&mut self) {
+        let Some(plan) = &self.course.plan else { return };
+        for kind in self.spec.optional_kinds() {
+            let mut tried = plan.faults.iter().filter(|fault| fault.fault == kind && fault.actual.is_some());
+            if tried.clone().all(|fault| fault.outcome != Some(FaultOutcome::Installed))
+                && let Some(why) = tried.next_back().and_then(|fault| fault.reason.clone())
+            {
+                self.test.left_out.insert(kind, why);
+            }
+        }
+    }
+
     fn note_disruptions(&mut self) {
         let Some((plan, main)) = self.course.plan.as_ref().zip(PhaseKind::Main.find(&self.test.timings))
         else {
             return;
         };
         let main_start = Time::from_ns(main.start_ns);
-        let is_cut_short = self.course.alarm.is_some() || self.course.interrupted.is_some();
+        let is_cut_short =
+            self.course.alarm.is_some() || self.course.has_lost_node || self.course.interrupted.is_some();
         self.node_log.read(|log| {
             let record = FaultRecord {
                 spec: &self.spec,
@@ -164,7 +187,7 @@ impl Run {
         let had_time = self.test.timings.stopped_early.is_none();
         LoadRecord {
             functions: self.driver.iter().flat_map(|driver| driver.functions()).map(str::to_owned).collect(),
-            faults: spec.faults.kinds.clone(),
+            faults: spec.required_kinds(),
             plan: self.course.plan.clone(),
             long_lags: self.course.long_lags.clone(),
             first_full_restart_ns: self.course.first_full_restart_ns,

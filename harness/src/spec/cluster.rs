@@ -11,6 +11,7 @@
 mod agent;
 mod compose;
 mod condition;
+mod defaults;
 mod maintenance;
 mod membership;
 mod own_fault;
@@ -85,6 +86,12 @@ pub(crate) struct ClusterFile {
     /// When this succeeds, all faults are healed and the run ends.
     pub(crate) halt_when: Option<Condition>,
     pub(crate) mechanisms: Vec<Mechanism>,
+    /// Those of them that the file has no key for. A run may go without them.
+    pub(crate) defaults: Vec<Mechanism>,
+    /// The default mechanisms that cannot work here, each with a clause that says why.
+    pub(crate) left_out: Vec<(Mechanism, String)>,
+    /// The largest difference between two clocks that the system claims to tolerate.
+    pub(crate) max_skew: Option<Duration>,
     pub(crate) corrupt_files: FilePatterns,
     /// The command of an external client, run in the file's directory.
     pub(crate) client: Option<String>,
@@ -195,10 +202,10 @@ struct Written {
     halt_when: Option<Spanned<Condition>>,
     #[serde(default)]
     network: NetworkKind,
-    #[serde(default)]
-    clocks: bool,
-    #[serde(default)]
-    disks: bool,
+    clocks: Option<bool>,
+    #[serde(default, deserialize_with = "time")]
+    max_skew: Option<Duration>,
+    disks: Option<bool>,
     corrupt_files: Option<Spanned<FilePatterns>>,
     client: Option<Spanned<String>>,
     endpoint: Option<Spanned<String>>,
@@ -323,7 +330,8 @@ impl ClusterFile {
         };
         let shared_endpoint = written.shared_endpoint(&text, &example(0, &written.node.ports()))?;
         let nodes = written.nodes(&text, example)?;
-        let mechanisms = written.mechanisms(&text, &nodes)?;
+        let defaults = written.default_mechanisms(&nodes);
+        let mechanisms = [written.mechanisms(&text, &nodes)?, defaults.clone()].concat();
         let compose = written.compose_file(path, &nodes)?;
         let first = example(0, &Ports::new());
         written.check_tear_down(&text)?;
@@ -364,6 +372,9 @@ impl ClusterFile {
             )?,
             halt_when: text.condition("halt-when", written.halt_when, &first, false)?,
             mechanisms,
+            defaults,
+            left_out: Vec::new(),
+            max_skew: written.max_skew,
             corrupt_files: written.corrupt_files.map(Spanned::into_inner).unwrap_or_default(),
             client: client.transpose()?,
             vars,
@@ -378,6 +389,7 @@ impl ClusterFile {
             access: Endpoints::default(),
         };
         file.settle_endpoints().context(text.name)?;
+        file.leave_data_to_maintenance();
         Ok(file)
     }
 

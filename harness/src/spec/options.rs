@@ -315,8 +315,8 @@ pub(crate) struct TestOptions {
 
     /// Stop as soon as a violation is certain
     ///
-    /// The check of the whole history still decides the verdict. The run says at its start which violations
-    /// only its end can show.
+    /// Without --time, a run stops then anyway, but first waits for the recovery. The check of the whole history still
+    /// decides the verdict. The run says at its start which violations only its end can show.
     #[arg(long)]
     #[arg(help_heading = VERDICT)]
     pub(crate) fail_fast: bool,

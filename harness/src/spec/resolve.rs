@@ -4,6 +4,7 @@
 //! library. A *recipe* is a built-in fault schedule with a name.
 
 pub(super) mod cases;
+mod defaults;
 mod fault_kinds;
 mod maintenance;
 pub(super) mod planner;
@@ -131,7 +132,9 @@ fn resolve(options: &TestOptions, linked: Option<&Linked>) -> anyhow::Result<Tes
         typed_command: None,
         external_model: None,
     };
+    defaults::fit_to_machine(&mut spec);
     planner::choose(&mut spec)?;
+    defaults::fit_to_time(&mut spec);
     planner::enable_crash_points(&mut spec);
     // Spending caps reserve nothing for the reads of checkpoints.
     spec.has_checkpoints = spec.faults.scenarios.is_some() && !spec.load.is_capped();
@@ -265,10 +268,14 @@ fn read_cluster_and_client(
 ) -> anyhow::Result<(Option<ClusterFile>, Option<UserClient>)> {
     let mut file =
         options.cluster.as_deref().map(|path| ClusterFile::read(path, &options.var)).transpose()?;
-    let client = UserClient::of(options, file.as_ref(), linked)?;
-    if let (Some(file), Some(linked)) = (&mut file, linked) {
-        file.is_run_by_growler = linked.is_command();
+    if let Some(file) = file.as_mut().filter(|_| linked.is_some_and(|linked| !linked.is_command())) {
+        file.is_run_by_growler = false;
+        file.defaults
+            .clone()
+            .into_iter()
+            .for_each(|mechanism| file.leave_out(mechanism, "it needs Test::main"));
     }
+    let client = UserClient::of(options, file.as_ref(), linked)?;
     Ok((file, client))
 }
 

@@ -78,7 +78,7 @@ pub(crate) use node_state::Unhealthy;
 use paths::PlainPaths;
 pub(crate) use restoration::FailedHeals;
 use sandbox::Sandbox;
-pub(crate) use sandbox::enter_namespaces;
+pub(crate) use sandbox::{Fallback, enter_namespaces};
 use transport::Shell;
 pub(crate) use trial::Trial;
 

@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 use std::fs::File;
-use std::io::{BufRead, BufReader};
+use std::io::{BufRead, BufReader, Seek, SeekFrom};
 use std::path::PathBuf;
 use std::time::Instant;
 
@@ -22,7 +22,7 @@ use crate::clock::RunClock;
 const ALARM_CHARS_MAX: usize = 300;
 
 /// The length of a log when a disk fault began or ended. The lines' timestamps are too coarse to tell which came first.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 struct Boundary {
     length: u64,
     time: Instant,
@@ -41,6 +41,8 @@ pub(crate) struct DiskFaults {
     faults: Interventions,
     boundaries: Mutex<BTreeMap<NodeName, Vec<Boundary>>>,
     failed_starts: Mutex<Vec<FailedStart>>,
+    /// The length of the whole lines of each log that a preview has read.
+    previewed: Mutex<BTreeMap<NodeName, u64>>,
 }
 
 impl DiskFaults {
@@ -81,12 +83,43 @@ impl DiskFaults {
     /// be emptied before the next call.
     pub(super) fn take_alarms(&self, node: &str, texts: &[String], clock: RunClock) -> Vec<NodeEvent> {
         let boundaries = self.boundaries.lock().remove(node).unwrap_or_default();
-        let Some(path) = self.logs.get(node).filter(|_| !texts.is_empty()) else { return Vec::new() };
-        let Ok(file) = File::open(path) else { return Vec::new() };
+        self.alarms(node, texts, &boundaries, 0, clock).0
+    }
+
+    /// The disk faults so far, as events.
+    pub(super) fn preview_faults(&self, clock: RunClock) -> Vec<NodeEvent> {
+        self.faults.events(clock)
+    }
+
+    /// As `take_alarms`, for the lines since the last preview. Nothing is forgotten.
+    pub(super) fn preview_alarms(&self, node: &str, texts: &[String], clock: RunClock) -> Vec<NodeEvent> {
+        let boundaries = self.boundaries.lock().get(node).cloned().unwrap_or_default();
+        let mut previewed = self.previewed.lock();
+        let offset = previewed.entry(node.to_owned()).or_default();
+        let alarms;
+        (alarms, *offset) = self.alarms(node, texts, &boundaries, *offset, clock);
+        alarms
+    }
+
+    /// The alarms from `offset` on, and the offset of the last line, which may be incomplete.
+    fn alarms(
+        &self,
+        node: &str,
+        texts: &[String],
+        boundaries: &[Boundary],
+        mut offset: u64,
+        clock: RunClock,
+    ) -> (Vec<NodeEvent>, u64) {
+        let open = |path| {
+            File::open(path).and_then(|mut file| file.seek(SeekFrom::Start(offset)).map(|_| file)).ok()
+        };
+        let path = self.logs.get(node).filter(|_| !texts.is_empty());
+        let Some((path, file)) = path.zip(path.and_then(open)) else { return (Vec::new(), offset) };
 
         let mut alarms = BTreeMap::new();
-        let mut offset = 0;
+        let mut last_line = offset;
         for bytes in BufReader::new(file).split(b'\n').map_while(Result::ok) {
+            last_line = offset;
             let line = String::from_utf8_lossy(&bytes) + "\n";
             let passed = boundaries.partition_point(|boundary| boundary.length <= offset);
             if !alarms.contains_key(&passed) && texts.iter().any(|text| line.contains(text)) {
@@ -97,7 +130,7 @@ impl DiskFaults {
             }
             offset += bytes.len() as u64 + 1;
         }
-        alarms.into_values().collect()
+        (alarms.into_values().collect(), last_line)
     }
 }
 

@@ -81,6 +81,11 @@ impl Interventions {
         own.filter(|known| known.began <= until && known.lasts_until(from)).cloned().collect()
     }
 
+    /// All interventions, as events.
+    pub(super) fn events(&self, clock: RunClock) -> Vec<NodeEvent> {
+        self.0.lock().iter().map(|known| known.event(clock)).collect()
+    }
+
     /// Returns all interventions as events. Those that ended before `end` are then forgotten unless they are in `kept`, so that
     /// they do not accumulate over the consecutive runs of `growler watch`.
     pub(super) fn take_events(&self, clock: RunClock, end: Instant, kept: &[Intervention]) -> Vec<NodeEvent> {

@@ -4,6 +4,7 @@ use growler_nemesis::scenario::catalogue::replicas::REPLICA_SCENARIOS;
 use growler_nemesis::scenario::catalogue::{DISK_ERROR_SCENARIOS, SCENARIOS};
 use growler_nemesis::scenario::disk_scenarios::DISK_SCENARIOS;
 use growler_nemesis::scenario::lag::LAG_SCENARIOS;
+use growler_nemesis::scenario::states::STATE_SCENARIOS;
 use serde_json::Value;
 
 use super::markdown::{code, prose, table};
@@ -74,6 +75,10 @@ pub(super) fn replica_scenarios() -> String {
 
 pub(super) fn lag_scenarios() -> String {
     scenario_table(LAG_SCENARIOS.iter().map(|one| (one.name, one.about)))
+}
+
+pub(super) fn state_scenarios() -> String {
+    scenario_table(STATE_SCENARIOS.iter().map(|one| (one.name, one.about)))
 }
 
 pub(super) fn disk_scenarios() -> String {

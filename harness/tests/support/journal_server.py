@@ -1,6 +1,6 @@
 """A server of sets with a journal, for examples/clients/mmap_client.py: `journal_server.py DIRECTORY PORT MODE`.
 
-The modes are durable, early-ack, starts-once and ignores-errors. With early-ack, it responds between the write and the sync. Each start replaces the file `owner`.
+The modes are durable, early-ack, never-syncs, starts-once and ignores-errors. With early-ack, it responds between the write and the sync. Each start replaces the file `owner`.
 """
 import contextlib
 import json

@@ -188,6 +188,15 @@ impl ExitLog {
         self.exits.iter().copied().filter(move |exit| exit.last_seen < end)
     }
 
+    /// The exits before `end` that their agent has outlived.
+    pub(super) fn confirmed_before(&self, end: Instant) -> Vec<RemoteExit> {
+        self.exits
+            .iter()
+            .copied()
+            .filter(|exit| exit.noticed < end && !exit.is_pending(self.last_status))
+            .collect()
+    }
+
     /// Takes the exits before `end`. If the node is still down, the next call returns the last one again.
     pub(super) fn take(&mut self, end: Instant) -> Vec<RemoteExit> {
         let mut taken: Vec<_> = self.exits_before(end).collect();

@@ -159,6 +159,13 @@ impl RemoteNode {
         self.shared.exits.lock().take(end)
     }
 
+    /// The exits before `end` that are certain already, and the ends of its supervised servers. Nothing is taken.
+    #[must_use]
+    pub fn preview(&self, end: Instant) -> (Vec<RemoteExit>, Vec<(Instant, ServerEnd)>) {
+        let exits = self.shared.exits.lock();
+        (exits.confirmed_before(end), exits.server_ends.clone())
+    }
+
     /// Gives its manager until `deadline` after `end` to replace the processes that were missing then.
     pub async fn await_processes(&self, end: Instant) {
         while self.shared.exits.lock().companions.awaits_any(end)

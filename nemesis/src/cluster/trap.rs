@@ -32,6 +32,9 @@ pub trait CrashPoints: Send + Sync {
     /// Sets how many power losses came before the next. The disks imitate the file systems in turn.
     fn set_turn(&self, node: &str, turn: usize);
 
+    /// Makes the node's next power loss tear its latest write that crosses a sector. That loss needs a seed for tearing.
+    fn tear_latest_write(&self, node: &str);
+
     /// What the node's disk lost last, unless that was taken already.
     fn take_undone(&self, node: &str) -> Option<Undone>;
 }
@@ -45,6 +48,8 @@ pub struct SiteUse {
     pub node: String,
     /// When it was made.
     pub time: Instant,
+    /// Whether it, or a use that it stands for, was a write that crossed a sector.
+    pub can_be_torn: bool,
 }
 
 /// A crash that waits for its disk call. Several disks may share it.
@@ -85,7 +90,7 @@ impl Trap {
 
     /// Whether this call must wait. It may be the one that springs the trap.
     #[cfg_attr(all(target_os = "macos", not(test)), expect(dead_code, reason = "only FUSE disks have calls"))]
-    pub(crate) fn holds(&self, node: &str, site: &Site) -> bool {
+    pub(crate) fn holds(&self, node: &str, site: &Site, can_be_torn: bool) -> bool {
         let mut is_held = false;
         self.strike.send_if_modified(|strike| {
             if let Some(strike) = strike {
@@ -93,7 +98,8 @@ impl Trap {
                 return false;
             }
 
-            let Some(point) = self.point_at(site) else { return false };
+            let is_possible = |point: &CrashPoint| point.moment != Moment::Within || can_be_torn;
+            let Some(point) = self.point_at(site).filter(is_possible) else { return false };
             is_held = point.moment == Moment::Before;
             let is_in_passing = self.spared.is_some() && *site != self.site;
             *strike = Some(Strike { node: node.to_owned(), point, is_in_passing, time: Instant::now() });
@@ -130,13 +136,14 @@ mod tests {
 
     use super::*;
 
-    /// Each call is a node's letter and a file's. The trap is at `x`. Returns the calls that are held.
+    /// Each call is a node's letter and a file's. The trap is at `x`, and only `b` crosses sectors. Returns the calls that are held.
     fn held(moment: Moment, spared: Option<&str>, holds_one_disk: bool, calls: &str) -> String {
         let site = |path: &str| Site::new(DiskCall::Write, path);
         let point = CrashPoint { moment, call: DiskCall::Write, path: "x".to_owned() };
         let trap = Trap::new(point, spared.map(|path| [site(path)].into()), holds_one_disk);
 
-        let held = calls.split(' ').filter(|call| trap.holds(&call[..1], &site(&call[1..])));
+        let held =
+            calls.split(' ').filter(|call| trap.holds(&call[..1], &site(&call[1..]), call.starts_with('b')));
         Vec::from_iter(held).join(" ")
     }
 
@@ -146,6 +153,7 @@ mod tests {
         assert_eq!(held(Moment::Before, None, true, calls), "ax ay");
         assert_eq!(held(Moment::After, None, true, calls), "ay");
         assert_eq!(held(Moment::After, None, false, calls), "bx ay");
+        assert_eq!(held(Moment::Within, None, false, calls), "ay");
         assert_eq!(held(Moment::After, Some("y"), true, calls), "az ax ay");
     }
 }

@@ -3,6 +3,8 @@
 //! The kernel does the rest: permissions, locks, FIFOs and sockets. It sends each `write` at once, and an `fsync` request for
 //! `fdatasync`, `msync`, `O_SYNC` and `O_DSYNC` too.
 
+mod calls;
+mod extended_attributes;
 mod replies;
 
 use std::collections::BTreeMap;
@@ -11,21 +13,20 @@ use std::io;
 use std::os::unix::ffi::OsStrExt;
 use std::path::Path;
 use std::sync::Arc;
-use std::time::{Instant, SystemTime};
+use std::time::SystemTime;
 
 use fuser::{
-    BsdFileFlags, Errno, FileAttr, FileHandle, FileType, Filesystem, FopenFlags, INodeNo, LockOwner,
-    OpenFlags, Owner, RenameFlags, ReplyAttr, ReplyCreate, ReplyData, ReplyDirectory, ReplyEmpty, ReplyEntry,
-    ReplyOpen, ReplyStatfs, ReplyWrite, Request, TimeOrNow, WriteFlags,
+    BsdFileFlags, Errno, FileHandle, FileType, Filesystem, FopenFlags, INodeNo, InitFlags, KernelConfig,
+    LockOwner, OpenFlags, Owner, RenameFlags, ReplyAttr, ReplyCreate, ReplyData, ReplyDirectory, ReplyEmpty,
+    ReplyEntry, ReplyOpen, ReplyStatfs, ReplyWrite, ReplyXattr, Request, TimeOrNow, WriteFlags,
 };
 use growler_plan::site::DiskCall;
 use nix::libc::{EINVAL, ENOENT, S_IFDIR, S_IFLNK, S_IFMT};
 use parking_lot::Mutex;
 
 use self::replies::{
-    OPEN, reply_attributes, reply_created, reply_data, reply_empty, reply_entry, reply_space,
+    OPEN, reply_attributes, reply_created, reply_data, reply_empty, reply_entry, reply_sized, reply_space,
 };
-use super::device::{Device, OpenSync};
 use super::shared::Shared;
 use super::tree::Inode;
 
@@ -47,94 +48,45 @@ impl Server {
     pub(super) fn new(shared: Arc<Shared>) -> Self {
         Self { shared, listings: Mutex::default() }
     }
-
-    fn with<T>(
-        &self,
-        node: INodeNo,
-        action: impl FnOnce(&mut Device, u64) -> io::Result<T>,
-    ) -> io::Result<T> {
-        self.shared.with(|device| {
-            let id = device.resolve(node)?;
-            action(device, id)
-        })
-    }
-
-    fn make(&self, parent: INodeNo, name: &OsStr, inode: Inode) -> io::Result<FileAttr> {
-        self.change(DiskCall::Create, parent, Some(name), |device, parent| {
-            device.claim_space()?;
-            let id = device.volume.create(parent, name, inode)?;
-            device.reference(id)
-        })
-    }
-
-    fn open_file(&self, node: INodeNo, flags: i32) -> io::Result<FileHandle> {
-        self.shared.with(|device| device.open(node, flags))
-    }
-
-    fn sync(&self, node: INodeNo, handle: Option<FileHandle>, is_data_only: bool, reply: ReplyEmpty) {
-        let sync = match self.begin_sync(node, handle, is_data_only) {
-            Ok(sync) => sync,
-            Err(error) => return reply.error(error.into()),
-        };
-
-        let shared = Arc::clone(&self.shared);
-        let began = Instant::now();
-        let finish = move || reply_empty(reply, shared.finish_sync(sync, began));
-        if sync.delay.is_zero() {
-            return finish();
-        }
-        // One for each of the node's waiting threads. If it cannot start, the dropped reply is an `EIO`.
-        let _ = std::thread::Builder::new().name("slow-sync".to_owned()).spawn(finish);
-    }
-
-    fn begin_sync(
-        &self,
-        node: INodeNo,
-        handle: Option<FileHandle>,
-        is_data_only: bool,
-    ) -> io::Result<OpenSync> {
-        if let Some(own) = self.shared.with(|device| device.begin_awaited_sync(node, handle))? {
-            return Ok(own);
-        }
-        self.shared.admit(DiskCall::Sync, node, None)?;
-        self.shared.with(|device| device.begin_sync(node, handle, is_data_only))
-    }
-
-    fn write_file(&self, node: INodeNo, offset: u64, bytes: &[u8], is_mapped: bool) -> io::Result<()> {
-        // The program has changed these pages already, and a kill must not lose them.
-        let admitted = if is_mapped { Ok(()) } else { self.shared.admit(DiskCall::Write, node, None) };
-        self.shared.with(|device| {
-            let written = admitted.and_then(|()| device.write(node, offset, bytes, is_mapped));
-            device.is_cache_stale |= written.is_err();
-            written
-        })
-    }
-
-    /// Runs a call that changes this inode, or a `name` in it.
-    fn change<T>(
-        &self,
-        call: DiskCall,
-        node: INodeNo,
-        name: Option<&OsStr>,
-        action: impl FnOnce(&mut Device, u64) -> io::Result<T>,
-    ) -> io::Result<T> {
-        self.shared.admit(call, node, name)?;
-        self.with(node, action)
-    }
-
-    fn list(&self, node: INodeNo) -> io::Result<Listing> {
-        self.with(node, |device, id| {
-            let mut listing = Vec::from([".", ".."].map(|name| (node, FileType::Directory, name.into())));
-            for (name, id) in &device.volume.tree.get(id)?.entries {
-                let attributes = device.attributes(*id)?;
-                listing.push((attributes.ino, attributes.kind, name.clone()));
-            }
-            Ok(listing)
-        })
-    }
 }
 
 impl Filesystem for Server {
+    fn init(&mut self, _: &Request, config: &mut KernelConfig) -> io::Result<()> {
+        // Without it, the kernel asks for the file's capabilities before each write. The mount ignores those, and setuid bits.
+        let _ = config.add_capabilities(InitFlags::FUSE_HANDLE_KILLPRIV_V2);
+        Ok(())
+    }
+
+    fn getxattr(&self, _: &Request, node: INodeNo, name: &OsStr, size: u32, reply: ReplyXattr) {
+        let value = self.with(node, |device, id| extended_attributes::get(device.volume.tree.get(id)?, name));
+        reply_sized(reply, size, value);
+    }
+
+    fn listxattr(&self, _: &Request, node: INodeNo, size: u32, reply: ReplyXattr) {
+        let names = self.with(node, |device, id| Ok(extended_attributes::list(device.volume.tree.get(id)?)));
+        reply_sized(reply, size, names);
+    }
+
+    fn setxattr(
+        &self,
+        _: &Request,
+        node: INodeNo,
+        name: &OsStr,
+        value: &[u8],
+        flags: i32,
+        _: u32,
+        reply: ReplyEmpty,
+    ) {
+        reply_empty(
+            reply,
+            self.change_inode(node, |inode| extended_attributes::set(inode, name, value, flags)),
+        );
+    }
+
+    fn removexattr(&self, _: &Request, node: INodeNo, name: &OsStr, reply: ReplyEmpty) {
+        reply_empty(reply, self.change_inode(node, |inode| extended_attributes::remove(inode, name)));
+    }
+
     fn lookup(&self, _: &Request, parent: INodeNo, name: &OsStr, reply: ReplyEntry) {
         let found = self.with(parent, |device, parent| {
             let id = device.volume.tree.find(parent, name)?.ok_or_else(|| error(ENOENT))?;

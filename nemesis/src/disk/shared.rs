@@ -2,6 +2,7 @@
 
 use std::ffi::OsStr;
 use std::io;
+use std::ops::Range;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -14,6 +15,7 @@ use parking_lot::{Condvar, Mutex};
 
 use super::device::{Device, OpenSync};
 use super::sites::SiteTable;
+use super::undo::crosses_sector;
 
 /// How often a held call asks its trap again, whose hold also ends with time.
 const LOOK_EVERY: Duration = Duration::from_millis(100);
@@ -40,15 +42,30 @@ impl Shared {
     /// Precedes every change that a node asks for: to an inode, or to a `name` in it. A disk has one thread, so while a trap
     /// holds this call, all others wait too.
     pub(super) fn admit(&self, call: DiskCall, node: INodeNo, name: Option<&OsStr>) -> io::Result<()> {
+        self.admit_call(call, node, name, false)
+    }
+
+    /// The same for a write of these bytes.
+    pub(super) fn admit_write(&self, node: INodeNo, bytes: &Range<u64>) -> io::Result<()> {
+        self.admit_call(DiskCall::Write, node, None, crosses_sector(bytes))
+    }
+
+    fn admit_call(
+        &self,
+        call: DiskCall,
+        node: INodeNo,
+        name: Option<&OsStr>,
+        can_be_torn: bool,
+    ) -> io::Result<()> {
         let mut path = self.with(|device| Ok(device.volume.tree.path(device.resolve(node)?)))?;
         path.extend(name);
-        let site = self.sites.note(Site::new(call, &path.to_string_lossy()), &self.node);
+        let site = self.sites.note(Site::new(call, &path.to_string_lossy()), &self.node, can_be_torn);
 
         let mut guard = self.device.lock();
         loop {
             let device = guard.as_mut().ok_or(Errno::ENODEV)?;
             device.require_alive()?;
-            if device.trap.as_ref().is_none_or(|trap| !trap.holds(&self.node, &site)) {
+            if device.trap.as_ref().is_none_or(|trap| !trap.holds(&self.node, &site, can_be_torn)) {
                 return Ok(());
             }
             self.changed.wait_for(&mut guard, LOOK_EVERY);

@@ -12,15 +12,15 @@ use crate::cluster::trap::SiteUse;
 const SITES_PER_DIRECTORY: usize = 32;
 const SITES_MAX: usize = 512;
 
-/// Each node's latest use of one site, until that is taken.
-type Uses = BTreeMap<String, Instant>;
+/// Each node's latest use of one site, until that is taken, and whether any of its uses could be torn.
+type Uses = BTreeMap<String, (Instant, bool)>;
 
 #[derive(Debug, Default)]
 pub(super) struct SiteTable(Mutex<BTreeMap<Site, Uses>>);
 
 impl SiteTable {
     /// Records a use, and returns the site that it counts for.
-    pub(super) fn note(&self, mut site: Site, node: &str) -> Site {
+    pub(super) fn note(&self, mut site: Site, node: &str, can_be_torn: bool) -> Site {
         let mut sites = self.0.lock();
         if !sites.contains_key(&site) {
             site = site.with_any_extension().filter(|general| sites.contains_key(general)).unwrap_or(site);
@@ -32,7 +32,9 @@ impl SiteTable {
             ANY.clone_into(&mut site.path);
         }
 
-        sites.entry(site.clone()).or_default().insert(node.to_owned(), Instant::now());
+        let uses = sites.entry(site.clone()).or_default();
+        let can_be_torn = can_be_torn || uses.get(node).is_some_and(|(_, earlier)| *earlier);
+        uses.insert(node.to_owned(), (Instant::now(), can_be_torn));
         site
     }
 
@@ -40,7 +42,12 @@ impl SiteTable {
         let mut used = Vec::new();
         for (site, uses) in self.0.lock().iter_mut() {
             let uses = std::mem::take(uses).into_iter();
-            used.extend(uses.map(|(node, time)| SiteUse { site: site.clone(), node, time }));
+            used.extend(uses.map(|(node, (time, can_be_torn))| SiteUse {
+                site: site.clone(),
+                node,
+                time,
+                can_be_torn,
+            }));
         }
         used
     }
@@ -70,14 +77,14 @@ mod tests {
     fn a_doubtful_extension_is_random_among_files_with_random_ones() {
         let table = SiteTable::default();
         let paths = ["data.db", "log.1", "log.db", "log.hffctt", "log.lock"]
-            .map(|path| table.note(Site::new(DiskCall::Sync, path), "n1").path);
+            .map(|path| table.note(Site::new(DiskCall::Sync, path), "n1", false).path);
         assert_eq!(paths, ["data.db", "log.*", "log.*", "log.*", "log.lock"]);
     }
 
     #[test]
     fn random_names_leave_room_for_other_sites() {
         let table = SiteTable::default();
-        let note = |path: &str| table.note(Site::new(DiskCall::Create, path), "n1").path;
+        let note = |path: &str| table.note(Site::new(DiskCall::Create, path), "n1", false).path;
 
         let paths: Vec<_> = (0..1000).map(|number| note(&format!("tmp/{}", word(number)))).collect();
         assert_eq!((paths[0].as_str(), paths[999].as_str()), ("tmp/g", "tmp/*"));

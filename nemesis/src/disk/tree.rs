@@ -38,6 +38,7 @@ pub(super) struct Inode {
     pub(super) restorable: bool,
     /// The directory and the name that it was created with, or renamed to.
     pub(super) location: Option<(u64, OsString)>,
+    pub(super) extended_attributes: BTreeMap<OsString, Vec<u8>>,
     /// Of a directory.
     pub(super) entries: BTreeMap<OsString, u64>,
     /// Of a symbolic link.
@@ -61,6 +62,7 @@ impl Inode {
             references: 0,
             restorable: false,
             location: None,
+            extended_attributes: BTreeMap::new(),
             entries: BTreeMap::new(),
             target: OsString::new(),
         }

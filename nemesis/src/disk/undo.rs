@@ -12,6 +12,11 @@ use super::backing::Backing;
 /// The unit that a disk writes atomically.
 pub(super) const SECTOR: u64 = 512;
 
+/// Whether a power loss can leave only a part of a write of these bytes.
+pub(super) fn crosses_sector(bytes: &Range<u64>) -> bool {
+    (bytes.start + 1).next_multiple_of(SECTOR) < bytes.end
+}
+
 /// A write, a change of size or a hole, with what it takes to undo it.
 #[derive(Debug)]
 pub(super) struct Change {
@@ -45,6 +50,8 @@ pub(super) enum ChangeKind {
 pub(super) struct Tear {
     /// The last change of which anything survives.
     pub(super) last: u64,
+    /// If set, exactly the bytes of that change before this offset survive. It is the start of a sector.
+    pub(super) cut: Option<u64>,
     pub(super) rng: ChaCha8Rng,
 }
 
@@ -133,10 +140,11 @@ pub(super) fn roll_back(
             break;
         }
         let (overwritten, end) = (change.offset + change.old.len() as u64, change.offset + change.written);
+        let cut = tear.cut.filter(|_| change.sequence == tear.last);
         let mut kept = end;
         if overwritten < end && change.sequence == tear.last {
             let sector = tear.rng.random_range(overwritten / SECTOR..=end.div_ceil(SECTOR));
-            kept = (sector * SECTOR).clamp(overwritten, end);
+            kept = cut.unwrap_or(sector * SECTOR).clamp(overwritten, end);
             let new_len = if kept == overwritten { change.len_before } else { kept };
             backing.set_len(id, new_len)?;
             len = Some(new_len);
@@ -149,7 +157,8 @@ pub(super) fn roll_back(
         let mut start = change.offset;
         while start < overwritten {
             let (sector, stop) = (start / SECTOR, (start + 1).next_multiple_of(SECTOR).min(overwritten));
-            if survivors.contains(&sector) || tear.rng.random_bool(0.5) {
+            if survivors.contains(&sector) || cut.map_or_else(|| tear.rng.random_bool(0.5), |cut| start < cut)
+            {
                 survivors.insert(sector);
             } else {
                 let old = &change.old[(start - change.offset) as usize..(stop - change.offset) as usize];

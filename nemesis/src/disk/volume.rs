@@ -4,11 +4,11 @@
 //! - Directory operations are atomic. Which of them a sync makes durable depends on the file system: see [`super::journal`].
 //!   Each power loss [imitates one](power_loss) of ext4, XFS and btrfs.
 //! - A failed sync [loses its writes](super::failed_pages).
-//! - Modes, owners and times are durable at once.
+//! - Modes, owners, times and extended attributes are durable at once.
 //! - Time makes nothing durable. Beyond 32 MiB of overwritten data, 4,096 directory operations or 256 MiB of removed files,
 //!   the oldest changes become durable without a sync, as with a kernel's writeback.
 //!
-//! Extended attributes are not supported, and errors are not injected into writes through `mmap`.
+//! Extended attributes exist only in the namespace `user`, and errors are not injected into writes through `mmap`.
 
 #[cfg(test)]
 mod measured;
@@ -56,6 +56,8 @@ pub(super) struct Volume {
     failed_pages: FailedPages,
     /// The sequence number at which the latest successful sync began.
     last_sync: u64,
+    /// Whether the next power loss that tears does so within the latest write that crosses a sector.
+    pub(super) tears_latest_write: bool,
 }
 
 impl Volume {
@@ -70,6 +72,7 @@ impl Volume {
             journal: Journal::default(),
             failed_pages: FailedPages::default(),
             last_sync: 0,
+            tears_latest_write: false,
         }
     }
 

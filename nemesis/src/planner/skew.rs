@@ -1,9 +1,9 @@
-//! How far a plan moves clocks.
+//! How far a plan moves clocks, and how a fault is kept within a limit.
 
 use std::time::Duration;
 
 use growler_plan::{FaultEntry, Plan};
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use crate::fault::properties::Property;
 
@@ -27,6 +27,40 @@ pub fn largest_skew(plan: &Plan) -> Duration {
     Duration::from_nanos(largest)
 }
 
+/// Scales a clock fault down, so that no two clocks differ by more than `limit`, the host's included. A drift has no bound while
+/// the fault's length is unknown, so it becomes a jump.
+pub fn limit_skew(fault: &mut FaultEntry, limit: Duration) {
+    let limit_ns = limit.as_nanos() as f64;
+    let detail = &mut fault.detail;
+    for clock in settings(detail, "clocks") {
+        let drift = clock["drift_ppm"].as_i64().unwrap_or(0);
+        if clock["offset_ns"].as_i64().unwrap_or(0) == 0 {
+            clock["offset_ns"] = json!(drift.signum() * limit_ns as i64);
+        }
+        clock["drift_ppm"] = json!(0);
+    }
+
+    // A strobe adds to its node's jump.
+    let mut span_ns = 0.0;
+    for group in ["clocks", "strobes"] {
+        let offsets =
+            Vec::from_iter(settings(detail, group).filter_map(|setting| setting["offset_ns"].as_f64()));
+        span_ns += offsets.iter().copied().fold(0.0, f64::max) - offsets.iter().copied().fold(0.0, f64::min);
+    }
+    for group in ["clocks", "strobes"].into_iter().filter(|_| span_ns > limit_ns) {
+        for setting in settings(detail, group) {
+            let offset_ns = setting["offset_ns"].as_f64().unwrap_or(0.0);
+            setting["offset_ns"] = json!((offset_ns * limit_ns / span_ns) as i64);
+        }
+    }
+}
+
+/// The nodes' entries in a field of a clock fault's detail.
+fn settings<'d>(detail: &'d mut Value, group: &str) -> impl Iterator<Item = &'d mut Value> {
+    let nodes = detail.get_mut(group).and_then(Value::as_object_mut).into_iter().flatten();
+    nodes.map(|(_, setting)| setting).filter(|setting| setting.is_object())
+}
+
 /// The most that one fault moves a clock in this time.
 fn skew_ns(detail: &Value, lasts_ns: u64) -> u64 {
     let size = |value: &Value| value.as_i64().map_or(0, i64::unsigned_abs);
@@ -41,9 +75,31 @@ fn skew_ns(detail: &Value, lasts_ns: u64) -> u64 {
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
-
     use super::*;
+
+    #[test]
+    fn no_two_clocks_differ_by_more_than_the_limit() {
+        let clock =
+            |offset_ns: i64, drift_ppm: i64| json!({ "offset_ns": offset_ns, "drift_ppm": drift_ppm });
+        let strobe = |offset_ns: i64| json!({ "a": { "offset_ns": offset_ns, "period_ms": 10 } });
+        for (drawn, limited) in [
+            (json!({"clocks": {"a": clock(60, 0)}}), json!({"clocks": {"a": clock(60, 0)}})),
+            (json!({"clocks": {"a": clock(-900, 7)}}), json!({"clocks": {"a": clock(-100, 0)}})),
+            (
+                json!({"clocks": {"a": clock(0, 7), "b": clock(0, -7)}}),
+                json!({"clocks": {"a": clock(50, 0), "b": clock(-50, 0)}}),
+            ),
+            (
+                json!({"clocks": {"a": clock(300, 0)}, "strobes": strobe(100)}),
+                json!({"clocks": {"a": clock(75, 0)}, "strobes": strobe(25)}),
+            ),
+            (json!({"grudge": {"a": ["b"]}}), json!({"grudge": {"a": ["b"]}})),
+        ] {
+            let mut fault = FaultEntry { detail: drawn, ..FaultEntry::default() };
+            limit_skew(&mut fault, Duration::from_nanos(100));
+            assert_eq!(fault.detail, limited);
+        }
+    }
 
     #[test]
     fn overlapping_faults_add_up_and_separate_ones_do_not() {

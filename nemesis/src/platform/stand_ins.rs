@@ -21,6 +21,12 @@ use crate::cluster::{
 
 pub mod namespace {
     pub use super::enter;
+
+    /// # Errors
+    /// Always, since there are no namespaces to stay out of.
+    pub fn single_thread() -> Result<(), super::Unavailable> {
+        enter(false)
+    }
 }
 
 pub mod switch {
@@ -176,6 +182,8 @@ impl CrashPoints for FuseDisks {
     fn discard_failed_writes(&self, _: &str) {}
 
     fn set_turn(&self, _: &str, _: usize) {}
+
+    fn tear_latest_write(&self, _: &str) {}
 
     fn take_undone(&self, _: &str) -> Option<Undone> {
         match *self {}

@@ -36,6 +36,9 @@ pub trait ScenarioHost: Send {
     /// Starts the maintenance commands that are not running.
     fn maintain(&mut self);
 
+    /// Sends hundreds of writes to the isolated nodes, and does not wait for their responses.
+    fn flood(&mut self);
+
     /// Begins a checkpoint, if the load has those.
     fn checkpoint(&mut self);
 
@@ -147,9 +150,10 @@ impl Driver {
         let mut used = stage.cluster().crash_points().map(CrashPoints::take_sites).unwrap_or_default();
         used.sort_by_key(|one| one.time);
 
-        let observation = |SiteUse { site, node, time }| Observation::DiskCall {
+        let observation = |SiteUse { site, node, time, can_be_torn }| Observation::DiskCall {
             site,
             node,
+            can_be_torn,
             at: now.saturating_sub(Moment::of(time).elapsed()),
         };
         used.into_iter().map(observation).collect()
@@ -176,6 +180,7 @@ impl Driver {
             Command::Witness(order) => self.host.order(order),
             Command::Mix(mix) => self.host.mix(mix),
             Command::Maintain => self.host.maintain(),
+            Command::Flood => self.host.flood(),
             Command::Checkpoint => self.host.checkpoint(),
             Command::Announce(progress) => self.host.announce(progress),
         }

@@ -16,7 +16,7 @@ const AFTERMATH: Duration = Duration::from_millis(500);
 /// A node that returns is catching up or starting for the time of a failover, and at least for this long.
 const RETURN_MIN: Duration = Duration::from_secs(1);
 
-/// Those that a crash should rather repeat come first.
+/// Those that a scenario can repeat at will come first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Activity {
     /// Nothing but the load.
@@ -35,9 +35,16 @@ pub(super) enum Activity {
 }
 
 impl Activity {
-    /// Whether it goes on without a fault.
-    pub(super) fn is_calm(self) -> bool {
-        matches!(self, Self::Service | Self::Maintenance)
+    /// The words for it after the name of a site.
+    pub(super) fn phrase(self) -> &'static str {
+        match self {
+            Self::Service => "",
+            Self::Maintenance => " during maintenance",
+            Self::CatchUp => " in a catch-up",
+            Self::Election => " in an election",
+            Self::Start | Self::FirstStart => " in a start",
+            Self::LongCatchUp => " after a long lag",
+        }
     }
 }
 

@@ -11,6 +11,7 @@ use growler_plan::NodeName;
 use serde_json::{Value, json};
 
 use self::replicas::REPLICA_SCENARIOS;
+use super::combination::{Background, Combination, Disruption, MOMENT, Target};
 use super::omission::Obstacle;
 use super::settings::ScenarioSettings;
 use super::step::Role::{All, Follower, Followers, FormerLeader, Lagging, Leader, Minority};
@@ -27,9 +28,6 @@ const CLOCK: &str = kinds::CLOCK.name;
 pub(super) const POWER_LOSS: &str = kinds::POWER_LOSS.name;
 const DELAY: &str = kinds::DELAY.name;
 const DISK_ERROR: &str = kinds::DISK_ERROR.name;
-
-/// Long enough for a few requests and heartbeats.
-const MOMENT: Duration = Duration::from_millis(200);
 
 /// A built-in scenario.
 #[derive(Debug)]
@@ -59,6 +57,8 @@ enum Group {
     /// It runs once, before any other.
     Opening,
     Main,
+    /// As `Main`, but it only names a [`Combination`].
+    Combination,
     /// A brief run leaves it out.
     Further,
     /// As `Further`, but early without a single leader: there an isolated node acknowledges writes that only it holds.
@@ -108,11 +108,11 @@ pub const SCENARIOS: &[BuiltInScenario] = &[
     BuiltInScenario {
         name: "isolate-leader",
         about: "isolates the leader, and heals soon after its successor's first writes",
-        group: Group::Main,
+        group: Group::Combination,
         needs_failover: true,
         fewest_nodes: 2,
         unavailable: |_, counts_isolated| usize::from(counts_isolated),
-        steps: |_| vec![Step::inject(PARTITION, Leader).until(Failover), Step::wait(Writes)],
+        steps: |_| on_leader(PARTITION, Background::Nothing),
     },
     BuiltInScenario {
         name: "pause-isolated-leader",
@@ -132,21 +132,12 @@ pub const SCENARIOS: &[BuiltInScenario] = &[
     },
     BuiltInScenario {
         name: "rewind-isolated-leader",
-        about: "isolates the leader and sets all clocks back, so that its lease seems to last",
-        group: Group::Main,
+        about: "isolates the leader and sets its clock back, so that its lease seems to last",
+        group: Group::Combination,
         needs_failover: true,
         fewest_nodes: 2,
         unavailable: |_, counts_isolated| usize::from(counts_isolated),
-        steps: |_| {
-            vec![
-                // A response that is under way would renew the lease on the new clock.
-                Step::inject(PARTITION, Leader).hold(MOMENT / 2),
-                Step::inject(CLOCK, All).until(Failover),
-                Step::wait(Writes).hold(MOMENT),
-                // The burst before this heal must meet the wrong clock.
-                Step::heal(PARTITION),
-            ]
-        },
+        steps: |_| on_leader(PARTITION, Background::ClockBehind),
     },
     BuiltInScenario {
         name: "full-restart",
@@ -179,20 +170,20 @@ pub const SCENARIOS: &[BuiltInScenario] = &[
     BuiltInScenario {
         name: "kill-leader",
         about: "kills the leader, and restarts it after the failover",
-        group: Group::Main,
+        group: Group::Combination,
         needs_failover: true,
         fewest_nodes: 2,
         unavailable: |_, _| 1,
-        steps: |variant| vec![Step::inject(variant.crash, Leader).until(Failover), Step::wait(Writes)],
+        steps: |variant| on_leader(variant.crash, Background::Nothing),
     },
     BuiltInScenario {
         name: "pause-leader",
         about: "pauses the leader, and resumes it after the failover",
-        group: Group::Main,
+        group: Group::Combination,
         needs_failover: true,
         fewest_nodes: 2,
         unavailable: |_, _| 1,
-        steps: |_| vec![Step::inject(PAUSE, Leader).until(Failover), Step::wait(Writes)],
+        steps: |_| on_leader(PAUSE, Background::Nothing),
     },
     BuiltInScenario {
         name: "deposed-leader-leads",
@@ -271,6 +262,11 @@ pub fn built_in_scenarios(
     opening.into_iter().chain(on_disks).chain(SCENARIOS).chain(REPLICA_SCENARIOS)
 }
 
+fn on_leader(kind: &str, background: Background) -> Vec<Step> {
+    let disruption = Disruption::of(kind).unwrap_or(Disruption::Kill);
+    Combination { disruption, target: Target::Leader, background }.steps(None, Duration::ZERO)
+}
+
 /// Frequent errors meet an idle node too. Rare ones let a node get further between two.
 fn eio_every(variant: &Variant<'_>) -> u64 {
     [3, 10, 30][variant.round % 3]
@@ -336,7 +332,7 @@ fn deposed_leader_leads(&Variant { crash, restarts, .. }: &Variant<'_>) -> Vec<S
 }
 
 /// Lets an isolated node catch up, and makes it lead.
-fn elect_lagging(restart: Option<&str>) -> Vec<Step> {
+pub(super) fn elect_lagging(restart: Option<&str>) -> Vec<Step> {
     [vec![Step::heal(PARTITION).until(Serving)], make_lagging_lead(restart)].concat()
 }
 
@@ -370,7 +366,7 @@ impl BuiltInScenario {
         // Neighbours in the catalogue differ, so that one round has both kinds.
         let index = SCENARIOS.iter().position(|other| other.name == self.name).unwrap_or(0);
         // The later ones begin with their restart, so that the first round restarts a node while it is isolated.
-        let variant_number = round + usize::from(self.group != Group::Main);
+        let variant_number = round + usize::from(!self.is_main());
 
         let variant = Variant {
             settings,
@@ -395,21 +391,35 @@ impl BuiltInScenario {
     }
 
     pub(super) fn is_main(&self) -> bool {
-        self.group == Group::Main
+        matches!(self.group, Group::Main | Group::Combination)
+    }
+
+    /// Whether its later rounds get a background.
+    pub(super) fn takes_background(&self) -> bool {
+        self.group != Group::Combination && !DISK_ERROR_SCENARIOS.contains(self)
     }
 
     /// Whether a run to which it applies should have scenarios. The others only add to such a run.
     #[must_use]
     pub fn is_basic(&self) -> bool {
-        matches!(self.group, Group::Main | Group::Further | Group::Isolation)
+        self.is_main() || matches!(self.group, Group::Further | Group::Isolation)
     }
 
-    pub(super) fn demand(&self, topology: Option<Topology>, is_brief: bool) -> Demand {
+    pub(super) fn demand(&self, topology: Option<Topology>, settings: &ScenarioSettings) -> Demand {
+        let is_brief = settings.is_brief;
         let has_leader = may_have_one_leader(topology);
+        let is_leaderless = topology == Some(Topology::NoSingleLeader);
         let (needed, cost) = match (self.group, has_leader) {
             (Group::Opening, _) => (1, 2),
-            (Group::Main | Group::Further | Group::Isolation, true) => (2, 2),
-            (Group::Main | Group::Further, false) => (if is_brief { 1 } else { 2 }, 2),
+            // The pairs bring it about again, with a background.
+            (Group::Combination, _) if settings.is_thorough() => (1, 2),
+            (Group::Main | Group::Combination | Group::Further | Group::Isolation, true) => (2, 2),
+            (Group::Main | Group::Further, false)
+                if self.needs_failover && is_leaderless && settings.is_thorough() =>
+            {
+                (1, 2)
+            }
+            (Group::Main | Group::Combination | Group::Further, false) => (if is_brief { 1 } else { 2 }, 2),
             (_, true) if is_brief => (0, 3),
             // Only after the first scenario, which shows the topology.
             (Group::Skew, true) if topology.is_some() => (1, 1),

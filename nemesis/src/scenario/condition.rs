@@ -106,6 +106,7 @@ impl Wait {
             (Until::LongLag, _) => self.writes >= if is_late { FEW_WRITES } else { LONG_LAG_WRITES },
             // A follower that serves no client shows itself only to the probes.
             (Until::Serving, _) => self.awaited.is_empty() || self.has_recovered(view),
+            (Until::Emptied | Until::Reread, _) => view.load.has_done_mix,
             (Until::Read, _) => !view.load.is_reading_witnesses,
         };
 

@@ -12,17 +12,15 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use growler_plan::CrashAim;
 use growler_plan::site::{DiskCall, Site};
+use growler_plan::{CrashAim, NodeName};
 use serde::{Deserialize, Serialize};
 
 use super::activity::Activity;
-
-/// With fewer uses in calm times, those may only be the late calls of an election or a catch-up.
-const STEADY_USES: u32 = 10;
+use super::rhythm::Rhythm;
 
 /// The most crashes that interrupt one catch-up.
-const CATCH_UP_CRASHES_MAX: usize = 6;
+const CATCH_UP_CRASHES_MAX: usize = 8;
 
 /// What a run did at one site.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -49,49 +47,49 @@ struct Record {
     last_use: Duration,
     /// The activities during which it is expected. A crash that waits for it in vain removes one, until its next such use.
     activities: BTreeSet<Activity>,
-    /// How often it was seen while no node returned, and none was elected.
-    calm_uses: u32,
+    rhythms: BTreeMap<NodeName, Rhythm>,
     strikes: u32,
     misses: u32,
-    misses_in_a_row: usize,
 }
 
 impl Record {
     /// Whether a crash has struck there, or a scenario without a long lag is expected to provoke the call.
     fn is_covered(&self) -> bool {
-        self.strikes > 0 || self.activities.iter().any(|activity| *activity < Activity::LongCatchUp)
+        let mut provoking = self.activities.iter().filter(|activity| **activity < Activity::LongCatchUp);
+        self.strikes > 0 || provoking.any(|activity| self.is_expected(*activity))
+    }
+
+    /// Under the load alone, only a call that recurs is expected. Any other may be a late one of an election or a catch-up.
+    fn is_expected(&self, activity: Activity) -> bool {
+        let recurs = || self.rhythms.values().any(|rhythm| rhythm.period().is_some());
+        self.activities.contains(&activity) && (activity != Activity::Service || recurs())
     }
 }
 
 #[derive(Debug, Default)]
 pub(super) struct CrashSites {
     records: BTreeMap<Site, Record>,
-    /// The sites that a node used after a long lag, from the first new one on, in order. With each, whether it was new then.
+    /// The sites that a node used after a long lag, in order. With each, whether it was new then.
     /// A site that was seen before is still new if crashes have only waited for it in vain.
     long_catch_up: Vec<(Site, bool)>,
 }
 
 impl CrashSites {
-    /// Returns whether this is the site's first use under load.
-    pub(super) fn note_use(&mut self, site: &Site, activity: Activity, at: Duration) -> bool {
+    pub(super) fn note_use(&mut self, site: &Site, node: &NodeName, activity: Activity, at: Duration) {
         let record = self.records.entry(site.clone()).or_default();
-        let is_first_use = !record.under_load;
         let is_new = !record.is_covered();
         record.last_use = at;
         record.under_load |= activity != Activity::FirstStart;
         record.before_load |= activity == Activity::FirstStart;
 
         record.activities.insert(activity);
-        record.calm_uses = record.calm_uses.saturating_add(activity.is_calm().into());
+        if activity != Activity::FirstStart {
+            record.rhythms.entry(node.clone()).or_default().note(at);
+        }
 
-        let is_next_step = is_new || !self.long_catch_up.is_empty();
-        if activity == Activity::LongCatchUp
-            && is_next_step
-            && self.long_catch_up.iter().all(|(known, _)| known != site)
-        {
+        if activity == Activity::LongCatchUp && self.long_catch_up.iter().all(|(known, _)| known != site) {
             self.long_catch_up.push((site.clone(), is_new));
         }
-        is_first_use && record.under_load
     }
 
     /// Counts a crash that was injected now. Its scenario has repeated the activity `provocation`, if any.
@@ -100,11 +98,9 @@ impl CrashSites {
         let record = self.records.entry(aimed_at.clone()).or_default();
         if crash.reached_by.is_some() {
             record.strikes += 1;
-            record.misses_in_a_row = 0;
             return;
         }
         record.misses += 1;
-        record.misses_in_a_row += 1;
 
         // One event uses many sites. If it has not happened, each of them would cost another wait in vain.
         let Some(activity) = provocation else { return };
@@ -116,19 +112,24 @@ impl CrashSites {
         }
     }
 
-    /// The activities during which this site is expected, in the order of preference.
-    pub(super) fn activities(&self, site: &Site) -> Vec<Activity> {
-        let Some(record) = self.records.get(site) else { return Vec::new() };
-        let mut activities = Vec::from_iter(record.activities.iter().copied());
-        if record.calm_uses < STEADY_USES {
-            activities.sort_by_key(|activity| activity.is_calm());
-        }
-        activities
+    pub(super) fn is_expected(&self, site: &Site, activity: Activity) -> bool {
+        self.records.get(site).is_some_and(|record| record.is_expected(activity))
     }
 
-    /// How many crashes have waited for this site in vain since its last strike.
-    pub(super) fn misses_in_a_row(&self, site: &Site) -> usize {
-        self.records.get(site).map_or(0, |record| record.misses_in_a_row)
+    /// Whether it was seen during another activity than this one, after the load had begun.
+    pub(super) fn has_other_activity(&self, site: &Site, than: Activity) -> bool {
+        let mut activities = self.records.get(site).into_iter().flat_map(|record| &record.activities);
+        activities.any(|activity| ![than, Activity::FirstStart].contains(activity))
+    }
+
+    /// The time until some node is expected to use it under the load alone, and that node's period.
+    pub(super) fn next_use(&self, site: &Site, now: Duration) -> Option<(Duration, Duration)> {
+        let rhythms = self.records.get(site)?.rhythms.values();
+        rhythms.filter_map(|rhythm| rhythm.time_to_next(now).zip(rhythm.period())).min()
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.records.is_empty()
     }
 
     pub(super) fn strikes(&self, site: &Site) -> u32 {
@@ -141,26 +142,32 @@ impl CrashSites {
         self.records.iter().filter(|(_, record)| record.is_covered()).map(|(site, _)| site).collect()
     }
 
-    /// Where to interrupt the catch-up after a long lag, in order. Empty if it used no new site.
+    /// Where to interrupt the catch-up after a long lag, in order.
     ///
-    /// Known sites that follow a new one are among them, since a call may mean something else there. Of those, writes and syncs
-    /// are too frequent to mark a step of the catch-up.
+    /// Known sites are among them, since a call may mean something else there. Of those, writes and syncs are too frequent to
+    /// mark a step. If there are too many steps, those before the first new site go first.
     pub(super) fn steps_of_long_catch_up(&self) -> Vec<&Site> {
         let marks_step = |site: &Site, is_new: bool| match site.call {
             DiskCall::Write => false,
             DiskCall::Sync => is_new,
             _ => is_new || !self.is_of_maintenance(site),
         };
-        let steps = self.long_catch_up.iter().filter(|(site, is_new)| marks_step(site, *is_new));
-        steps.map(|(site, _)| site).take(CATCH_UP_CRASHES_MAX).collect()
+        let steps =
+            Vec::from_iter(self.long_catch_up.iter().filter(|(site, is_new)| marks_step(site, *is_new)));
+        let first_new = steps.iter().position(|(_, is_new)| *is_new).unwrap_or(0);
+        let first = first_new.min(steps.len().saturating_sub(CATCH_UP_CRASHES_MAX));
+        steps[first..].iter().map(|(site, _)| site).take(CATCH_UP_CRASHES_MAX).collect()
+    }
+
+    /// Whether the catch-up after a long lag used a site that nothing else reaches.
+    pub(super) fn has_new_step(&self) -> bool {
+        self.long_catch_up.iter().any(|(_, is_new)| *is_new)
     }
 
     /// Whether only a maintenance command uses it, which may have run during a long catch-up.
     fn is_of_maintenance(&self, site: &Site) -> bool {
-        let others = BTreeSet::from_iter(
-            self.activities(site).into_iter().filter(|one| *one != Activity::LongCatchUp),
-        );
-        others == BTreeSet::from([Activity::Maintenance])
+        let activities = self.records.get(site).into_iter().flat_map(|record| &record.activities);
+        activities.filter(|one| **one != Activity::LongCatchUp).eq([&Activity::Maintenance])
     }
 
     pub(super) fn tallies(&self) -> Vec<SiteTally> {
@@ -184,12 +191,12 @@ mod tests {
 
     /// Etcd sends a snapshot after a short lag too, if its leader has just restarted.
     #[test]
-    fn a_site_that_was_seen_before_the_long_lag_needs_it_only_if_nothing_else_reaches_it() {
+    fn a_site_that_was_seen_before_the_long_lag_is_new_only_if_nothing_else_reaches_it() {
         let site = Site::new(DiskCall::Rename, "snapshot");
         let second = Duration::from_secs(1);
         for (has_struck, needs_lag) in [(None, false), (Some(true), false), (Some(false), true)] {
             let mut sites = CrashSites::default();
-            sites.note_use(&site, Activity::Election, second);
+            sites.note_use(&site, &"n1".to_owned(), Activity::Election, second);
             if let Some(has_struck) = has_struck {
                 let crash = CrashAim {
                     point: site.point(0),
@@ -199,8 +206,9 @@ mod tests {
                 sites.note_crash(&crash, Some(Activity::Election), 10 * second);
             }
 
-            assert!(!sites.note_use(&site, Activity::LongCatchUp, 60 * second));
-            assert_eq!(sites.steps_of_long_catch_up() == [&site], needs_lag, "{has_struck:?}");
+            sites.note_use(&site, &"n1".to_owned(), Activity::LongCatchUp, 60 * second);
+            assert_eq!(sites.steps_of_long_catch_up(), [&site]);
+            assert_eq!(sites.has_new_step(), needs_lag, "{has_struck:?}");
         }
     }
 }

@@ -28,6 +28,12 @@ pub(super) const CORRUPT: &str = kinds::CORRUPT.name;
 /// How long a crash waits for a site that recurs.
 pub(super) const SITE_WAIT: Duration = Duration::from_secs(3);
 
+/// A periodic call is due if it is expected within this time.
+const DUE: Duration = Duration::from_millis(1_500);
+
+/// No crash waits for a call that is expected later than this.
+const PERIODIC_WAIT_MAX: Duration = Duration::from_secs(15);
+
 /// The time in which nodes that have just returned must elect a leader, in failovers. They may have to reconnect first.
 const SLOW_ELECTION: u32 = 3;
 
@@ -65,6 +71,13 @@ const CRASH: DrawnScenario = DrawnScenario {
     kinds: &[KILL, POWER_LOSS],
 };
 
+const TORN_WRITE: DrawnScenario = DrawnScenario {
+    name: "torn-write",
+    about: "cuts the power within a write of the load that crosses a sector, and keeps only its first sectors",
+    needs_disks: true,
+    kinds: &[POWER_LOSS],
+};
+
 const DOUBLE_CRASH: DrawnScenario = DrawnScenario {
     name: "crash-in-recovery",
     about: "restarts a node, and crashes it at a disk call of its start",
@@ -95,7 +108,7 @@ pub(super) const CORRUPTION: DrawnScenario = DrawnScenario {
 
 /// All of them.
 pub const DISK_SCENARIOS: &[DrawnScenario] =
-    &[CRASH, DOUBLE_CRASH, CRASH_IN_CATCH_UP, CRASH_IN_ELECTION, CORRUPTION];
+    &[CRASH, TORN_WRITE, DOUBLE_CRASH, CRASH_IN_CATCH_UP, CRASH_IN_ELECTION, CORRUPTION];
 
 /// The kind of a crash at a disk call. Many sites get only one crash, and a power loss shows more.
 pub(super) fn crash_kind(settings: &ScenarioSettings) -> Option<&'static str> {
@@ -113,29 +126,49 @@ pub(super) struct Crashes<'a> {
     pub(super) has_leader: bool,
     /// How long a crash waits for a site that recurs.
     pub(super) wait: Duration,
+    pub(super) now: Duration,
 }
 
 impl Crashes<'_> {
-    /// The activity that a crash at this site repeats. None if no scenario can repeat any of the site's.
-    ///
-    /// A call may only have coincided with an activity, so each miss passes the turn to the next.
-    pub(super) fn provocation(&self, site: &Site) -> Option<Activity> {
+    /// Whether a scenario can repeat this activity, and a node is then expected to use the site.
+    pub(super) fn can_provoke(&self, site: &Site, activity: Activity) -> bool {
         let has_outage = self.outage().is_some() && self.nodes >= 2;
-        let repeatable = self.sites.activities(site).into_iter().filter(|activity| match activity {
-            Activity::Service | Activity::Maintenance | Activity::Start => true,
+        let is_repeatable = match activity {
+            Activity::Service => self.time_to_use(site) <= PERIODIC_WAIT_MAX,
+            Activity::Maintenance | Activity::Start => true,
             Activity::CatchUp => has_outage,
-            Activity::Election => has_outage && self.expects_failover && self.settings.allows_all_out(),
+            Activity::Election => {
+                has_outage && self.has_leader && self.expects_failover && self.settings.allows_all_out()
+            }
             Activity::LongCatchUp | Activity::FirstStart => false,
-        });
-        let repeatable = Vec::from_iter(repeatable);
-        let turn = self.sites.misses_in_a_row(site).checked_rem(repeatable.len())?;
-        Some(repeatable[turn])
+        };
+        is_repeatable && self.sites.is_expected(site, activity)
     }
 
-    /// The scenario of a crash at this site, after so many earlier ones.
-    pub(super) fn at(&self, site: &Site, tries: u32, rng: &mut ChaCha8Rng) -> Option<Scenario> {
-        let activity = self.provocation(site)?;
-        let point = self.point(site, activity);
+    /// Whether a crash would hardly have to wait for this call of the load.
+    pub(super) fn is_due(&self, site: &Site) -> bool {
+        self.time_to_use(site) <= DUE
+    }
+
+    fn time_to_use(&self, site: &Site) -> Duration {
+        self.sites.next_use(site, self.now).map_or(Duration::MAX, |(time, _)| time)
+    }
+
+    /// The scenario that tears a write of the load. Only some of them cross a sector, so it waits longer.
+    pub(super) fn tear(&self, site: &Site, rng: &mut ChaCha8Rng) -> Option<Scenario> {
+        let point = CrashPoint { moment: Moment::Within, ..site.point(0) };
+        let crash = Crashes { wait: 2 * self.wait, ..*self }.step(&point, Activity::Service, rng)?;
+        Some(Scenario::new(TORN_WRITE.name, vec![crash]))
+    }
+
+    /// The scenario of a crash at this site during this activity, after so many `tries` of which some were `reached`.
+    pub(super) fn at(
+        &self,
+        (site, activity): (&Site, Activity),
+        [tries, reached]: [u32; 2],
+        rng: &mut ChaCha8Rng,
+    ) -> Option<Scenario> {
+        let point = point(site, activity, reached);
         let mut crash = self.step(&point, activity, rng)?;
         crash.detail[SPARED_SITES] = json!(self.sites.spared());
 
@@ -144,38 +177,35 @@ impl Crashes<'_> {
             Activity::CatchUp => (CRASH_IN_CATCH_UP, self.in_catch_up(crash, tries.is_multiple_of(2))?),
             Activity::Election => (CRASH_IN_ELECTION, self.in_election(crash)?),
             Activity::Maintenance => (CRASH, vec![Step::default().maintaining(true), crash]),
-            _ => (CRASH, vec![Step { nodes: self.role(rng).map(Nodes::Role), ..crash }]),
+            _ => {
+                // The periodic call that is due may be another node's.
+                let is_rare = self.sites.next_use(site, self.now).is_some_and(|(_, period)| period > DUE);
+                let role = self.role(rng).filter(|role| *role == All || !is_rare);
+                (CRASH, vec![Step { nodes: role.map(Nodes::Role), ..crash }])
+            }
         };
         Some(Scenario::new(scenario.name, steps))
-    }
-
-    /// A catch-up or an election is slow to repeat, so its first crash must leave a new state: it comes after the call.
-    fn point(&self, site: &Site, activity: Activity) -> CrashPoint {
-        let strikes = self.sites.strikes(site);
-        let point = site.point(strikes);
-        match activity {
-            Activity::CatchUp | Activity::Election if strikes == 0 => {
-                CrashPoint { moment: Moment::After, ..point }
-            }
-            Activity::CatchUp | Activity::Election if strikes == 1 => {
-                CrashPoint { moment: Moment::Before, ..point }
-            }
-            _ => point,
-        }
     }
 
     /// A crash of the first node that reaches this point during this activity.
     pub(super) fn step(&self, point: &CrashPoint, activity: Activity, rng: &mut ChaCha8Rng) -> Option<Step> {
         let kind = crash_kind(self.settings)?;
         let wait = match activity {
-            _ if activity.is_calm() => self.wait,
+            Activity::Service => {
+                let next = self.sites.next_use(&point.site(), self.now);
+                self.wait.max(
+                    next.map_or(Duration::ZERO, |(time, period)| time + period / 4).min(PERIODIC_WAIT_MAX),
+                )
+            }
+            Activity::Maintenance => self.wait,
             // A node that returns may wait for its old connections to time out first.
             Activity::CatchUp | Activity::LongCatchUp => 2 * self.failover + self.wait,
             _ => self.failover + self.wait,
         };
 
         let mut detail = json!({ CRASH_POINT: point, WAIT_MS: wait.as_millis() as u64, "pick": pick(rng) });
-        if kind == POWER_LOSS && (point.follows_unsynced_call() || rng.random_bool(0.25)) {
+        let must_tear = point.follows_unsynced_call() || point.moment == Moment::Within;
+        if kind == POWER_LOSS && (must_tear || rng.random_bool(0.25)) {
             detail[TEAR] = json!(rng.random::<u32>());
         }
         if kind == POWER_LOSS && self.settings.has_kind(KILL) {
@@ -239,6 +269,17 @@ impl Crashes<'_> {
             2 => Some(Follower),
             _ => None,
         }
+    }
+}
+
+/// The point of a site's next crash during this activity, after so many. A catch-up or an election is slow to repeat, so its first
+/// crash must leave a new state: it comes after the call.
+fn point(site: &Site, activity: Activity, strikes: u32) -> CrashPoint {
+    let point = site.point(strikes);
+    match (activity, strikes) {
+        (Activity::CatchUp | Activity::Election, 0) => CrashPoint { moment: Moment::After, ..point },
+        (Activity::CatchUp | Activity::Election, 1) => CrashPoint { moment: Moment::Before, ..point },
+        _ => point,
     }
 }
 

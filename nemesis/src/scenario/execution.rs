@@ -50,6 +50,7 @@ pub(super) struct Execution {
     pub(super) has_caught_up: bool,
     /// How long the first write before the faults took to come.
     preparation: Duration,
+    mix: LoadMix,
 }
 
 #[derive(Debug)]
@@ -81,6 +82,7 @@ impl Execution {
             without_leader: None,
             has_caught_up: false,
             preparation: Duration::ZERO,
+            mix: LoadMix::Usual,
         };
         execution.phase = Phase::Preparing(execution.wait(Until::Writes, PREPARATION, context));
         execution
@@ -136,9 +138,7 @@ impl Execution {
         if self.scenario.outcome.is_some() {
             return;
         }
-        if self.is_waiting_for(Until::LongLag) {
-            context.commands.push(Command::Mix(LoadMix::Usual));
-        }
+        self.set_mix(LoadMix::Usual, context);
         self.scenario.outcome = Some(outcome);
         self.phase = Phase::Ending;
         self.close_step(context.now);
@@ -219,6 +219,12 @@ impl Execution {
             _ => return false,
         }
         true
+    }
+
+    fn set_mix(&mut self, mix: LoadMix, context: &mut Context<'_>) {
+        if std::mem::replace(&mut self.mix, mix) != mix {
+            context.commands.push(Command::Mix(mix));
+        }
     }
 
     fn current(&self) -> &Step {

@@ -5,6 +5,7 @@
 
 pub(super) mod aim;
 mod choice;
+mod pairs;
 pub(crate) mod record;
 mod variants;
 
@@ -15,7 +16,11 @@ use growler_plan::site::Site;
 use rand::rngs::ChaCha8Rng;
 
 use self::aim::{Aim, Attempt, Situation};
+use self::pairs::Series;
 use self::record::GoalRecord;
+use super::activity::Activity;
+use super::catalogue::POWER_LOSS;
+use super::combination::Combination;
 use super::disk_scenarios::crash_kind;
 use super::omission::{Obstacle, Omission};
 use super::settings::ScenarioSettings;
@@ -52,6 +57,8 @@ pub(super) struct Goals {
     episodes: Option<Episodes>,
     /// The index of the goal that the latest scenario served.
     current: Option<usize>,
+    /// The combination that the latest scenario belongs to.
+    series: Option<Series>,
     spent: TimeSpent,
 }
 
@@ -60,6 +67,8 @@ pub(super) struct Goals {
 struct TimeSpent {
     total: Duration,
     on_sites: Duration,
+    /// The whole length of the long lag.
+    on_lag: Duration,
     /// A scenario counts for each kind of fault that it injected.
     on_kinds: BTreeMap<String, Duration>,
 }
@@ -125,15 +134,42 @@ impl Goals {
             script,
             episodes: Episodes::new(&request),
             current: None,
+            series: None,
             spent: TimeSpent::default(),
         }
     }
 
-    /// Adds the goal of striking a site that a node has used under load, if the run can crash nodes.
-    pub(super) fn add_site(&mut self, site: &Site, settings: &ScenarioSettings) {
-        if self.script.is_none() && crash_kind(settings).is_some() {
-            self.all.push(Goal::new(Aim::Site(site.clone())));
+    /// Adds the goals that follow from a use of a site, if they are new and the run can crash nodes.
+    pub(super) fn note_use(
+        &mut self,
+        site: &Site,
+        activity: Activity,
+        can_be_torn: bool,
+        settings: &ScenarioSettings,
+    ) {
+        if self.script.is_some() || crash_kind(settings).is_none() || activity == Activity::FirstStart {
+            return;
         }
+        let tears = can_be_torn && activity == Activity::Service && crash_kind(settings) == Some(POWER_LOSS);
+        let torn_write = tears.then(|| Aim::TornWrite(site.clone()));
+        for aim in [Aim::Site(site.clone(), activity)].into_iter().chain(torn_write) {
+            if self.all.iter().all(|goal| goal.aim != aim) {
+                self.all.push(Goal::new(aim));
+            }
+        }
+    }
+
+    /// Whether this kind of fault was given up before it ever took effect.
+    pub(super) fn is_void(&self, kind: &str) -> bool {
+        self.all.iter().any(|goal| goal.aim.kind() == Some(kind) && goal.reached == 0 && goal.is_given_up())
+    }
+
+    /// Forgets the pairs that the settings no longer allow.
+    pub(super) fn drop_impossible_pairs(&mut self, settings: &ScenarioSettings) {
+        let possible =
+            Vec::from_iter(Combination::possible(settings).into_iter().flat_map(Combination::pairs));
+        self.all.retain(|goal| !matches!(goal.aim, Aim::Pair(pair) if !possible.contains(&pair)));
+        (self.current, self.series) = (None, None);
     }
 
     /// The kinds of fault that have yet to take effect, and are not given up.
@@ -178,17 +214,40 @@ impl Goals {
             return self.next_scripted();
         }
 
+        if let Some(series) = self.series.as_mut().filter(|series| series.has_more() && !situation.is_urgent)
+        {
+            return Some(series.next_scenario(situation));
+        }
+
         // Each goal that yields no scenario fails, so this ends.
         while let Some(index) = self.choose(situation, rng) {
-            let goal = &mut self.all[index];
-            self.current = Some(index);
-            match goal.aim.scenario(goal.tries, situation, self.episodes.as_mut(), rng) {
+            (self.current, self.series) = (Some(index), None);
+            match self.scenario_for(index, situation, rng) {
                 Some(scenario) => return Some(scenario),
-                None if goal.is_given_up() => break,
-                None => goal.note_failure(Obstacle::NoCandidate),
+                None if self.all[index].is_given_up() => break,
+                None => self.all[index].note_failure(Obstacle::NoCandidate),
             }
         }
         None
+    }
+
+    fn scenario_for(
+        &mut self,
+        index: usize,
+        situation: &Situation<'_>,
+        rng: &mut ChaCha8Rng,
+    ) -> Option<Scenario> {
+        let Goal { ref aim, tries, reached, .. } = self.all[index];
+        if let Aim::Pair(pair) = *aim {
+            return self.combine(pair, situation, rng);
+        }
+        let mut scenario = aim.scenario([tries, reached], situation, self.episodes.as_mut(), rng)?;
+        if let Aim::BuiltIn(built_in) = *aim
+            && situation.settings.is_thorough()
+        {
+            self.begin_named(&mut scenario, tries > 0 && built_in.takes_background(), situation, rng);
+        }
+        Some(scenario)
     }
 
     fn next_scripted(&mut self) -> Option<Scenario> {
@@ -210,11 +269,14 @@ impl Goals {
         self.note_time(attempt);
 
         let stopped_by = Obstacle::of_run(attempt.record);
-        for (index, goal) in self.all.iter_mut().enumerate() {
-            let is_served = self.current == Some(index);
+        let combination = self.series.as_mut().and_then(|series| series.note(attempt));
+        // Only the last scenario of a series decides its goal.
+        let served = self.current().filter(|_| !self.series.as_ref().is_some_and(Series::has_more)).cloned();
+        for goal in &mut self.all {
+            let is_served = served.as_ref() == Some(&goal.aim);
             goal.tries += u32::from(is_served);
 
-            if goal.aim.is_proved_by(attempt, is_served) {
+            if goal.aim.is_proved_by(attempt, served.as_ref(), combination) {
                 goal.reached += 1;
                 goal.failed_in_a_row = 0;
             } else if is_served
@@ -232,8 +294,11 @@ impl Goals {
         let [began, ended] = attempt.record.actual.unwrap_or_default();
         let lasted = Duration::from_nanos(ended - began).clamp(CHARGE_MIN, CHARGE_MAX);
         self.spent.total += lasted;
-        if matches!(self.current(), Some(Aim::Site(_))) {
+        if self.current().and_then(Aim::activity).is_some() {
             self.spent.on_sites += lasted;
+        }
+        if self.current() == Some(&Aim::LongLag) {
+            self.spent.on_lag = Duration::from_nanos(ended - began);
         }
 
         let kinds = self.all.iter().filter_map(|goal| goal.aim.kind());

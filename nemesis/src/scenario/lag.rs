@@ -24,10 +24,13 @@ pub(super) const LONG_LAG: DrawnScenario = DrawnScenario {
 
 pub(super) const CRASHES_AFTER_LONG_LAG: DrawnScenario = DrawnScenario {
     name: "crashes-after-long-lag",
-    about: "repeats the lag if that catch-up used new disk sites, and crashes the follower at each step of its catch-up",
+    about: "repeats the lag, and crashes the follower at each step of its catch-up",
     needs_disks: true,
     kinds: &[KILL, POWER_LOSS],
 };
+
+/// The time for the scenario that is under way when a lag becomes due, and for the catch-up.
+const LAG_MARGIN: Duration = Duration::from_secs(15);
 
 /// Both of them.
 pub const LAG_SCENARIOS: &[DrawnScenario] = &[LONG_LAG, CRASHES_AFTER_LONG_LAG];
@@ -38,10 +41,10 @@ impl ScenarioSettings {
         self.limit() / 3
     }
 
-    /// Whether only the time of two long lags is left. A short run needs that time for its other goals.
-    pub(super) fn is_lag_due(&self, now: Duration) -> bool {
+    /// Whether only the time of so many lags of this length is left. A short run needs that time for its other goals.
+    pub(super) fn is_lag_due(&self, now: Duration, lags: u32, length: Duration) -> bool {
         let end = Duration::from_nanos(self.request.window[1]);
-        self.is_long() && now + 2 * self.longest_lag() >= end
+        self.is_long() && now + lags * (length + LAG_MARGIN) >= end
     }
 
     /// Why the run has no long lag, if it has none.

@@ -36,6 +36,8 @@ pub enum Observation {
         site: Site,
         node: NodeName,
         at: Duration,
+        /// Whether it was a write that crossed a sector.
+        can_be_torn: bool,
     },
     Injected {
         fault: FaultNumber,
@@ -80,6 +82,14 @@ pub struct LoadState {
     /// How long checkpoints have paused the load so far.
     pub paused: Duration,
     pub is_reading_witnesses: bool,
+    /// Whether the workload has written a witness.
+    pub has_witnesses: bool,
+    /// How many writes of the latest flood got no definite response.
+    pub unanswered_writes: u64,
+    /// Whether the workload can delete all its keys.
+    pub can_empty: bool,
+    /// Whether it has deleted all keys, or read them again, as the latest [`LoadMix`] demands.
+    pub has_done_mix: bool,
     /// Bursts and witnesses have used up the coming arrivals.
     pub is_ahead_of_rate: bool,
     /// It has done too little for a pass.
@@ -106,6 +116,10 @@ pub enum LoadMix {
     Usual,
     /// Writes, and only to the nodes that are not out, so that those fall behind as fast as possible.
     OnlyWrites,
+    /// A read and then a delete of each key, and then nothing.
+    Deletes,
+    /// A read of each key that was deleted, and then nothing.
+    Rereads,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -124,6 +138,7 @@ pub(crate) enum Command {
     Witness(WitnessOrder),
     Mix(LoadMix),
     Maintain,
+    Flood,
     Checkpoint,
     Announce(ScenarioProgress),
 }

@@ -4,6 +4,9 @@ use std::fmt;
 
 use super::step::{Scenario, ScenarioOutcome, Step};
 
+/// A flood has reached its goal if so many of its writes got no definite response.
+pub(super) const UNCOMMITTED_MIN: u64 = 200;
+
 /// A goal that was never reached.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Omission {
@@ -32,6 +35,8 @@ pub enum Obstacle {
     RareCall,
     /// No scenario of this run can provoke the disk call.
     Unprovoked,
+    /// The isolated leader responded to its writes, or too few reached it.
+    FewWrites,
     /// No node could take the fault, such as a change of membership.
     NoCandidate,
     /// The run has only the main scenarios.
@@ -77,6 +82,7 @@ impl fmt::Display for Obstacle {
             Self::MaxUnavailable => write!(f, "`max-unavailable` is too low"),
             Self::External => write!(f, "growler does not run these nodes"),
             Self::RareCall => write!(f, "no node repeated the call in time"),
+            Self::FewWrites => write!(f, "the isolated leader left fewer than {UNCOMMITTED_MIN} writes open"),
             Self::NoCandidate => write!(f, "no node was eligible"),
             Self::Unprovoked => write!(f, "no scenario can make a node repeat the call"),
             Self::BriefRun => write!(f, "it needs a longer --time"),

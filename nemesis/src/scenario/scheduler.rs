@@ -45,6 +45,9 @@ const LOAD_WAIT: Duration = Duration::from_secs(10);
 /// No checkpoint begins while those so far have taken more than one part in this many of the main phase.
 const CHECKPOINT_PART: u32 = 5;
 
+/// In a short run, no scenario is repeated in search of the leader once that has taken one part in this many of the main phase.
+const SEARCH_PART: u32 = 6;
+
 /// How long a checkpoint may take without pausing the load. One begins only if that fits before the reserves.
 const CHECKPOINT_MARGIN: Duration = Duration::from_secs(2);
 
@@ -75,12 +78,12 @@ pub(crate) struct Scheduler {
     goals: Goals,
     rng: ChaCha8Rng,
     state: State,
-    /// The activity that the current scenario repeats for its crash.
-    provocation: Option<Activity>,
     records: Vec<Scenario>,
     longest_lag: u64,
     /// The total time of the checkpoints that have ended.
     at_checkpoints: Duration,
+    /// The total time of the scenarios that hit a follower in place of the leader, with their recoveries.
+    in_searches: Duration,
 }
 
 /// What the scheduler was told, and what it has observed.
@@ -91,6 +94,8 @@ struct Knowledge {
     failover: FailoverTime,
     activities: Activities,
     sites: CrashSites,
+    /// The time of the latest decision.
+    now: Duration,
 }
 
 impl Knowledge {
@@ -110,7 +115,7 @@ impl Knowledge {
             long_hold: reserve.map_or(long_hold, |reserve| long_hold.min(reserve * 2 / 3)),
             expects_failover: self.failover.is_expected(),
             is_urgent: reserve.is_some() || self.is_broken(),
-            is_lag_due: false,
+            now: self.now,
             is_broken: self.is_broken(),
         }
     }
@@ -143,16 +148,17 @@ impl Scheduler {
             goals: Goals::new(&settings),
             rng,
             state: State::Resting { since: Duration::from_nanos(settings.request.window[0]) },
-            provocation: None,
             records: Vec::new(),
             longest_lag: 0,
             at_checkpoints: Duration::ZERO,
+            in_searches: Duration::ZERO,
             known: Knowledge {
                 view: View::new(settings.request.nodes.clone()),
                 leadership: Leadership::default(),
                 failover: FailoverTime::new(&settings),
                 activities: Activities::default(),
                 sites: CrashSites::default(),
+                now: Duration::ZERO,
                 settings,
             },
         }
@@ -166,16 +172,15 @@ impl Scheduler {
         let Knowledge { settings, view, activities, sites, .. } = &mut self.known;
         match &observation {
             Observation::Maintaining => activities.note_maintenance(now),
-            Observation::DiskCall { site, node, at } => {
+            Observation::DiskCall { site, node, at, can_be_torn } => {
                 let activity =
                     if *at < settings.load_start { Activity::FirstStart } else { activities.of(node, *at) };
-                if sites.note_use(site, activity, *at) {
-                    self.goals.add_site(site, settings);
-                }
+                sites.note_use(site, node, activity, *at);
+                self.goals.note_use(site, activity, *can_be_torn, settings);
             }
             Observation::Injected { detail, .. } => {
                 if let Some(crash) = FaultFacts::of_detail(detail).crash {
-                    sites.note_crash(&crash, self.provocation, now);
+                    sites.note_crash(&crash, self.goals.current().and_then(Aim::activity), now);
                 }
             }
             _ => (),
@@ -189,6 +194,7 @@ impl Scheduler {
 
     /// What to do now. Once the run `is_stopped`, it only heals.
     pub(crate) fn decide(&mut self, now: Duration, is_stopped: bool) -> Vec<Command> {
+        self.known.now = now;
         let mut commands = Vec::new();
         let is_due = now >= self.time_limit();
 
@@ -305,14 +311,8 @@ impl Scheduler {
             return self.records.last().map(Scenario::without_results);
         }
 
-        let mut situation = self.known.situation((!has_time).then(|| self.reserve()));
-        situation.is_lag_due = has_time && self.known.settings.is_lag_due(now);
-        let scenario = self.goals.next(&situation, &mut self.rng);
-        self.provocation = match self.goals.current() {
-            Some(Aim::Site(site)) => situation.crashes().provocation(site),
-            _ => None,
-        };
-        scenario
+        let situation = self.known.situation((!has_time).then(|| self.reserve()));
+        self.goals.next(&situation, &mut self.rng)
     }
 
     fn begin(&mut self, now: Duration, commands: &mut Vec<Command>) -> Option<Box<Execution>> {
@@ -320,7 +320,15 @@ impl Scheduler {
             return None;
         }
         let scenario = self.next_scenario(now)?;
-        let has_time = self.has_time(now);
+        if let Some(Scenario {
+            outcome: Some(ScenarioOutcome::NotLeader), actual: Some([began, _]), ..
+        }) = self.records.last()
+        {
+            self.in_searches += now.saturating_sub(Duration::from_nanos(*began));
+        }
+        let settings = &self.known.settings;
+        let is_short = !settings.is_long() && settings.script.is_none();
+        let has_time = self.has_time(now) && !(is_short && self.in_searches * SEARCH_PART > settings.limit());
         let is_scripted = self.known.settings.script.is_some();
         let (roles, guess) =
             self.known.leadership.cast(&self.known.view, has_time, is_scripted, &mut self.rng);
@@ -354,6 +362,7 @@ impl Scheduler {
             faults: &execution.faults,
             has_caught_up: execution.has_caught_up,
             lacks_single_leader: leadership.lacks_single_leader(),
+            unanswered_writes: view.load.unanswered_writes,
         });
         let outages = execution.faults.iter().filter(|fault| fault.took_effect == Some(true));
         self.longest_lag = outages.map(|fault| fault.missed_writes).fold(self.longest_lag, u64::max);
@@ -361,6 +370,17 @@ impl Scheduler {
         commands.push(Command::Witness(WitnessOrder::Rest));
         self.records.push(record);
         self.state = State::Recovering { injected, since: now };
+        self.drop_void_kinds();
+    }
+
+    /// Goes on without the optional kinds that the nodes cannot take, such as a power loss if they write no file.
+    fn drop_void_kinds(&mut self) {
+        let settings = &mut self.known.settings;
+        let void = Vec::from_iter(settings.optional_kinds.extract_if(.., |kind| self.goals.is_void(kind)));
+        if !void.is_empty() {
+            settings.request.kinds.retain(|kind| !void.contains(kind));
+            self.goals.drop_impossible_pairs(settings);
+        }
     }
 
     pub(crate) fn finish(self) -> ScenarioReport {

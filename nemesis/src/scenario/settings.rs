@@ -24,6 +24,8 @@ pub struct ScenarioSettings {
     pub is_brief: bool,
     /// Whether the user named the kinds of fault. They then share the time, and no other kind is used.
     pub has_named_kinds: bool,
+    /// The kinds that nobody asked for, and that the nodes may be unable to take. The run drops one that never takes effect.
+    pub optional_kinds: Vec<String>,
     /// Whether the nodes say what they lead.
     pub reports_leaders: bool,
     /// How many nodes wait to join the cluster.
@@ -62,6 +64,12 @@ impl ScenarioSettings {
         [PARTITION.name, PAUSE.name, KILL.name, POWER_LOSS.name]
             .into_iter()
             .find(|kind| self.may_inject(kind))
+    }
+
+    /// Whether the run pursues the goals that take more faults and more time than the named scenarios.
+    #[must_use]
+    pub fn is_thorough(&self) -> bool {
+        !self.is_external && !self.is_brief
     }
 
     /// The longest main phase.

@@ -1,6 +1,7 @@
 //! A scenario as data: what a plan file says, and what `plan.json` records of its run.
 
 mod duration_text;
+mod fault;
 
 use std::fmt;
 use std::time::Duration;
@@ -10,15 +11,14 @@ use growler_plan::{CRASH_POINT, FaultEntry, NodeName, REACHED_BY, SCENARIO, WAIT
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use crate::cluster::ClockSetting;
+use super::messages::LoadMix;
 use crate::fault::process::crash_point;
-use crate::fault::properties::Property;
-use crate::fault::registry::build;
-use crate::fault::registry::kinds::{CLOCK, PARTITION};
-use crate::network::grudge::{complete, isolate, merge};
 
-/// The jump of a clock fault without a detail.
-const REWIND_NS: i64 = -30_000_000_000;
+/// The field of a clock fault's detail that moves the clocks of the step's nodes.
+pub(super) const OFFSET_NS: &str = "offset_ns";
+
+/// The size of a jump, which is longer than any lease. A clock fault without a detail goes back by it.
+pub(super) const SKEW_NS: i64 = 30_000_000_000;
 
 /// A sequence of steps. Faults that are still active after the last one are healed.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -60,6 +60,9 @@ pub struct Step {
     /// Whether it starts the maintenance commands, once its fault is injected or healed.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub maintain: bool,
+    /// Whether it sends hundreds of writes to the isolated nodes, once its fault is injected.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub flood: bool,
     /// The condition to wait for.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub until: Option<Until>,
@@ -143,6 +146,10 @@ pub enum Until {
     Serving,
     /// The witness keys have been read.
     Read,
+    /// The load has stopped, and has read and deleted each of its keys. It stays stopped until the scenario ends.
+    Emptied,
+    /// The deleted keys have been read again.
+    Reread,
 }
 
 /// How a scenario ended. None of these is a finding.
@@ -164,6 +171,18 @@ pub enum ScenarioOutcome {
     MaxUnavailable,
     /// The run ended, or needed its remaining time for other kinds of fault.
     OutOfTime,
+}
+
+impl Until {
+    /// What the workers must send for it, if that is unusual.
+    pub(super) fn mix(self) -> Option<LoadMix> {
+        match self {
+            Self::LongLag => Some(LoadMix::OnlyWrites),
+            Self::Emptied => Some(LoadMix::Deletes),
+            Self::Reread => Some(LoadMix::Rereads),
+            _ => None,
+        }
+    }
 }
 
 impl Scenario {
@@ -317,105 +336,6 @@ impl Step {
         let are_injections = self.inject.is_some() && next.inject.is_some() && !self.has_crash_point();
         goes_on && (are_injections || (self.heal.is_some() && next.has_crash_point()))
     }
-
-    /// The fault that it injects on these targets, among all these nodes.
-    pub(crate) fn fault(&self, targets: Vec<NodeName>, nodes: &[NodeName]) -> Option<FaultEntry> {
-        let kind = self.inject.clone()?;
-        let mut detail = self.detail.as_object().cloned().unwrap_or_default();
-
-        if kind == PARTITION.name && !detail.contains_key("grudge") && !targets.is_empty() {
-            let mut rest: Vec<_> = nodes.iter().filter(|node| !targets.contains(node)).cloned().collect();
-            if self.detail["clients"] == true {
-                rest.push(growler_plan::CLIENTS.to_owned());
-            }
-            let grudge = match targets.len() == nodes.len() {
-                true => {
-                    merge(&Vec::from_iter(nodes.iter().map(|node| isolate(node, &[nodes, &rest].concat()))))
-                }
-                false => complete(&[&targets, &rest]),
-            };
-            detail.insert("grudge".to_owned(), serde_json::json!(grudge));
-        }
-        if kind == CLOCK.name && self.detail.is_null() {
-            let back = ClockSetting { offset_ns: REWIND_NS, drift_ppm: 0 };
-            detail.insert(
-                "clocks".to_owned(),
-                targets.iter().map(|node| (node, serde_json::json!(back))).collect(),
-            );
-        }
-        Some(FaultEntry { fault: kind, targets, detail: detail.into(), ..FaultEntry::default() })
-    }
-
-    fn possible_fault(&self, earlier: &[Self], nodes: &[NodeName]) -> Result<Option<FaultEntry>, String> {
-        self.check(earlier)?;
-
-        let targets = match &self.nodes {
-            Some(Nodes::Named(names)) => names.clone(),
-            Some(Nodes::Role(_)) => nodes.to_vec(),
-            None => Vec::new(),
-        };
-        if let Some(stranger) = targets.iter().find(|target| !nodes.contains(target)) {
-            return Err(format!("there is no node `{stranger}`; the nodes are {}", nodes.join(", ")));
-        }
-
-        let Some(fault) = self.fault(targets, nodes) else { return Ok(None) };
-        if Property::Corrupts.holds_for(&fault.fault) && matches!(self.nodes, Some(Nodes::Role(_))) {
-            return Err(
-                "corruption needs the names of its nodes, since only a fixed minority may have it".to_owned()
-            );
-        }
-        let (kind, _) = build(0, &fault)?;
-        if self.nodes.is_none() && self.detail.is_null() {
-            return Err(format!("the {} needs `nodes` or a `detail`", kind.name));
-        }
-        if self.nodes.is_none() && !self.has_crash_point() && kind.takes_field(CRASH_POINT) {
-            return Err(format!("the {} needs `nodes`, or a `{CRASH_POINT}` in its `detail`", kind.name));
-        }
-        Ok(Some(fault))
-    }
-
-    fn check(&self, earlier: &[Self]) -> Result<(), String> {
-        if self.inject.is_some() && self.heal.is_some() {
-            return Err("`inject` and `heal` need a step each".to_owned());
-        }
-        if self.nodes == Some(Nodes::Named(Vec::new())) {
-            return Err("`nodes` is empty".to_owned());
-        }
-        if self.deadline.is_some() && self.until.is_none() {
-            return Err("`deadline` needs `until`; to wait for a time, use `hold`".to_owned());
-        }
-        if !self.detail.is_null() && (self.inject.is_none() || !self.detail.is_object()) {
-            return Err("`detail` is an object, and needs `inject`".to_owned());
-        }
-        if let Some(field) =
-            ["role", "like", "after_log"].iter().find(|field| self.detail.get(field).is_some())
-        {
-            return Err(format!("`{field}` is for timed faults; a step has `nodes` and `until`"));
-        }
-
-        let injected = earlier.iter().filter(|step| step.inject == self.heal).count();
-        let healed = earlier.iter().filter(|step| step.heal == self.heal).count();
-        match &self.heal {
-            Some(kind) if injected <= healed => Err(format!(
-                "there is no active `{kind}` to heal; `heal` takes a kind that an earlier step injects"
-            )),
-            Some(kind)
-                if !earlier.iter().any(|step| step.inject == self.heal && self.may_share_nodes(step)) =>
-            {
-                Err(format!("no earlier step injects a {kind} on these nodes"))
-            }
-            _ => Ok(()),
-        }
-    }
-
-    fn may_share_nodes(&self, other: &Self) -> bool {
-        match (&self.nodes, &other.nodes) {
-            (Some(Nodes::Named(own)), Some(Nodes::Named(others))) => {
-                own.iter().any(|node| others.contains(node))
-            }
-            _ => true,
-        }
-    }
 }
 
 /// `partition leader until failover`.
@@ -434,8 +354,14 @@ impl fmt::Display for Step {
         if let Ok(point) = CrashPoint::deserialize(&self.detail[CRASH_POINT]) {
             write!(f, " {} {}", name_of(&point.moment), point.site().to_string().escape_debug())?;
         }
+        if let Some(offset_ns) = self.detail[OFFSET_NS].as_i64() {
+            write!(f, " {}", if offset_ns < 0 { "behind" } else { "ahead" })?;
+        }
         if self.maintain {
             write!(f, " with maintenance")?;
+        }
+        if self.flood {
+            write!(f, " with a flood")?;
         }
         if let Some(until) = &self.until {
             write!(f, " until {}", name_of(until))?;

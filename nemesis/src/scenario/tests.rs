@@ -3,6 +3,7 @@
 mod checkpoints;
 mod disks;
 mod goals;
+mod pairs;
 mod simulation;
 
 use std::time::Duration;

@@ -42,8 +42,10 @@ pub(super) enum Guess {
     Retried,
     /// It goes on, but has not shown a failover.
     Last,
-    /// It goes on, since the cluster has no single leader.
-    Unneeded,
+    /// It goes on, since several nodes lead.
+    OneOfSeveral,
+    /// It goes on, since no node leads. Only its first fault is held for the time of a failover.
+    Leaderless,
 }
 
 /// What taking a scenario's leader out did to the writes.
@@ -90,7 +92,7 @@ impl Leadership {
         self.wrong_guesses > 0
     }
 
-    /// The roles of a scenario that begins now. Without time, it gets no second guess.
+    /// The roles of a scenario that begins now. Without time for a search, it gets no second guess.
     ///
     /// In a plan file's scenario (`is_scripted`), the leader is a node that claims to lead, if any does.
     pub(super) fn cast(
@@ -111,7 +113,8 @@ impl Leadership {
         if self.lacks_single_leader() {
             let roles =
                 if is_scripted { Roles::draw(view, turn, rng) } else { Roles::in_turn(view, turn, rng) };
-            return (roles, Guess::Unneeded);
+            let is_shared = self.topology() == Some(Topology::SeveralLeaders);
+            return (roles, if is_shared { Guess::OneOfSeveral } else { Guess::Leaderless });
         }
 
         let may_retry = !has_claims && has_time && !self.is_exhausted(nodes);

@@ -7,6 +7,7 @@
 mod changes;
 mod crashes;
 mod moment;
+mod promises;
 mod times;
 mod undone;
 

@@ -69,6 +69,9 @@ pub struct TestFile {
     /// Counts of failovers, full restarts and other disruptions. Absent unless faults took nodes out of service.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub disruptions: Option<Disruptions>,
+    /// The default kinds of fault that the machine, the cluster file or the server could not work with, each with why.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub left_out: BTreeMap<String, String>,
     /// True if growler failed to heal a fault in time, and otherwise absent. The system is then not blamed for failing to
     /// recover, stay available or converge.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
@@ -259,10 +262,10 @@ pub struct Timings {
     pub phases: Vec<Phase>,
     /// One entry for each heal that left no fault active.
     pub recoveries: Vec<Recovery>,
-    /// The start and end of each period in which a checkpoint paused the load, ns since the run began. Absent if there was none.
+    /// The start and end of each period in which a checkpoint or the emptying of the store paused the load, ns since the run began. Absent if there was none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub pauses: Vec<[u64; 2]>,
-    /// When and why the load ended early. Absent unless a violation (`--fail-fast`) or a cap ended it.
+    /// When and why the load ended early. Absent unless a violation, the loss of a node or a cap ended it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub stopped_early: Option<StoppedEarly>,
 }

@@ -102,6 +102,11 @@ pub enum NodeEvent {
         period: Period,
     },
     Intervention(Intervention),
+    /// The clocks become wrong, or right again, in a system whose file does not say which skew it tolerates.
+    UnpromisedSkew {
+        at: Time,
+        is_active: bool,
+    },
     /// A run of a maintenance command. An error from it is not a finding.
     Maintenance {
         name: String,

@@ -15,6 +15,7 @@ mod crash_causes;
 mod crashes;
 pub mod failovers;
 mod outages;
+mod skew;
 mod supervised;
 #[cfg(test)]
 mod tests;
@@ -33,6 +34,8 @@ const HEALED_LATER: &str = "a heal failed at first, but no fault is left";
 pub struct NodeVerdict {
     /// The crashes, at most one for each node.
     pub crashes: Vec<Crash>,
+    /// The first node that exited under a clock skew which the system may not tolerate. That is no crash, and no pass.
+    pub exited_under_skew: Option<String>,
     /// The outages that count against the system, and what is excused in its history.
     pub service: ServiceVerdict,
     /// The problems that prevent a pass, but are not known to be the system's fault.

@@ -67,6 +67,8 @@ struct Hold {
 struct HoldGenerator {
     rng: ChaCha8Rng,
     holds: BTreeMap<u64, Hold>,
+    /// How many locks were taken only once.
+    fresh_locks: usize,
     is_over: bool,
     final_grants: FinalSweeps<FinalGrant>,
 }
@@ -76,6 +78,7 @@ impl HoldGenerator {
         Self {
             rng: ChaCha8Rng::seed_from_u64(shape.seed),
             holds: BTreeMap::new(),
+            fresh_locks: 0,
             is_over: false,
             final_grants: FinalSweeps::new(),
         }
@@ -111,6 +114,16 @@ impl Generator for HoldGenerator {
         let grants = || (0..LOCKS).map(|number| FinalGrant { lock: lock(number), token: None }).collect();
         let next = self.hold_or_release(context).or_else(|| self.final_grants.next(context, grants));
         next.unwrap_or_else(|| Next::Op(self.acquire(context)))
+    }
+
+    fn next_write(&mut self, context: &Context) -> Next {
+        self.hold_or_release(context).or_else(|| self.fresh_write().map(Next::Op)).unwrap_or(Next::Wait(IDLE))
+    }
+
+    /// Nobody releases such a lock, so its lease expires.
+    fn fresh_write(&mut self) -> Option<Invocation> {
+        self.fresh_locks += 1;
+        Some(invocation("acquire", lease()).on(lock(LOCKS + self.fresh_locks)))
     }
 
     fn update(&mut self, event: &Event) {

@@ -1,9 +1,11 @@
 //! Restricts a generator to what the client protocol can express, before anything is recorded.
 
-use growler_checker::history::{CHECKPOINT, Consistency, Event, FINAL};
+use growler_checker::history::{CHECKPOINT, Consistency, Event, FINAL, Key};
 use serde_json::Value;
 
-use crate::workload::{Checkpoint, Context, Disturbance, Generator, Invocation, Mode, Next, Witness};
+use crate::workload::{
+    Checkpoint, Context, Deletion, Disturbance, Generator, Invocation, Mode, Next, Witness,
+};
 
 /// Values that replace deletes start here: above those of the generators, and within 32 bits.
 const FIRST_VALUE: i64 = 1_000_000_000;
@@ -85,6 +87,19 @@ impl Generator for Portable {
         let Witness { write, delete, read } = self.inner.witness()?;
         let delete = delete.map(|delete| self.restrict(delete));
         Some(Witness { write: self.restrict(write), delete, read: self.restrict(read) })
+    }
+
+    fn fresh_write(&mut self) -> Option<Invocation> {
+        self.inner.fresh_write().map(|op| self.restrict(op))
+    }
+
+    fn deletion(&mut self) -> Option<Deletion> {
+        let Deletion { read, delete } = self.inner.deletion().filter(|_| self.can_delete)?;
+        Some(Deletion { read: self.restrict(read), delete: self.restrict(delete) })
+    }
+
+    fn retire_keys(&mut self) -> Vec<Key> {
+        self.inner.retire_keys()
     }
 
     fn finish(&mut self) {

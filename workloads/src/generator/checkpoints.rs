@@ -107,6 +107,11 @@ impl Checkpoints {
         self.closed.contains(key)
     }
 
+    /// Whether the replicas agreed on the key at a checkpoint after its last write, or it has none.
+    pub(crate) fn has_verified(&self, key: &Key) -> bool {
+        !self.is_closed(key) && !self.ledger.is_unread(key)
+    }
+
     /// Notes that the key's `value` must give way to the writes that have followed it.
     pub(crate) fn outdate(&mut self, key: &Key, value: &Value) {
         self.ledger.outdate(key, value);

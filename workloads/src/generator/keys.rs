@@ -189,6 +189,12 @@ impl KeyPool {
         }
     }
 
+    /// The same, and returns every key that is no longer in use.
+    pub(crate) fn take_all(&mut self) -> Vec<Key> {
+        self.retire_all();
+        self.used.iter().filter(|key| !self.has(key)).cloned().collect()
+    }
+
     /// The keys in use.
     pub(crate) fn states(&self) -> &[KeyState] {
         &self.slots

@@ -191,6 +191,10 @@ impl Generator for Carrying {
         }
     }
 
+    fn next_write(&mut self, context: &Context) -> Next {
+        self.workload.next_write(context)
+    }
+
     fn update(&mut self, event: &Event) {
         if !is_carried(event.key.as_ref()) {
             return self.workload.update(event);
@@ -207,6 +211,10 @@ impl Generator for Carrying {
 
     fn witness(&mut self) -> Option<growler_workloads::workload::Witness> {
         self.workload.witness()
+    }
+
+    fn fresh_write(&mut self) -> Option<Invocation> {
+        self.workload.fresh_write()
     }
 
     fn follow(&mut self, disturbance: &Disturbance) {

@@ -55,7 +55,7 @@ use self::hindrances::Hindrances;
 use self::pool::{Pool, Shared, Worker, nodes_in_use};
 use self::request_faults::RequestFaults;
 use super::fault_target::WithClients;
-use super::{Criteria, Driver, PROBE_KEY, Prepared, SetUpFailure, leadership};
+use super::{Criteria, Driver, PROBE_KEY, Prepared, SetUpFailure, impatient, leadership};
 use crate::clock::RunClock;
 use crate::run::Run;
 use crate::run::shape::shape;
@@ -94,6 +94,8 @@ pub(crate) struct External {
     /// The functions that the first client process listed. A client in Rust lists only optional ones.
     functions: Vec<String>,
     probes: AtomicU64,
+    /// The keys that probes have tried to write.
+    probe_keys: Mutex<Vec<String>>,
     hindrances: Mutex<Hindrances>,
     clock: RunClock,
 }
@@ -143,6 +145,7 @@ impl External {
             is_set_up: false,
             functions: Vec::new(),
             probes: AtomicU64::new(0),
+            probe_keys: Mutex::default(),
             hindrances: Mutex::default(),
             clock: run.clock,
         })
@@ -150,7 +153,9 @@ impl External {
 
     /// Builds a probe call of the kind `service`. Its key is `key` plus a new number, so that no client sees a repeated write.
     fn probe_call(&self, key: &str, service: Service) -> Call {
-        self.pool.workload.probe(service, format!("{key}{}", self.probes.fetch_add(1, Ordering::Relaxed)))
+        let key = format!("{key}{}", self.probes.fetch_add(1, Ordering::Relaxed));
+        self.probe_keys.lock().extend((service == Service::Write).then(|| key.clone()));
+        self.pool.workload.probe(service, key)
     }
 
     /// Repeats a call of the set-up until it succeeds, through these nodes in turn. `within` limits each attempt. Gives up once
@@ -310,6 +315,23 @@ impl Driver for External {
         // This client is not in the pool, so no other worker can borrow it.
         let client = Arc::new(tokio::sync::Mutex::new(Client::new(&self.pool.launcher, node)));
         Ok(Box::new(Worker::new(&self.pool, node, client)))
+    }
+
+    fn impatient(&self, node: usize) -> anyhow::Result<Box<dyn Executor>> {
+        let client = Client::new(&self.pool.launcher, node).with_timeout(impatient::PATIENCE);
+        Ok(Box::new(Worker::new(&self.pool, node, Arc::new(tokio::sync::Mutex::new(client)))))
+    }
+
+    async fn delete_probe_keys(&self) {
+        let keys = std::mem::take(&mut *self.probe_keys.lock());
+        let Some(node) = self.members.lock().first().map(|first| self.route.entry(*first)) else { return };
+        for call in keys.into_iter().filter_map(|key| self.pool.workload.probe_deletion(key)) {
+            let reply = self.pool.probers[node].lock().await.call(&call, self.pool.launcher.deadline()).await;
+            // The recovery probes need this client, so it must not wait for one timeout after another.
+            if !matches!(reply, Ok(Reply::Ok(_))) {
+                return;
+            }
+        }
     }
 
     fn has_sessions(&self) -> bool {

@@ -5,6 +5,7 @@
 use std::time::Duration;
 
 use growler_nemesis::scenario::catalogue::built_in_scenarios;
+use growler_nemesis::scenario::combination;
 use growler_nemesis::scenario::disk_scenarios::{DISK_SCENARIOS, DrawnScenario};
 use growler_nemesis::scenario::lag::LAG_SCENARIOS;
 use growler_nemesis::scenario::omission::Omission;
@@ -42,10 +43,13 @@ pub(super) fn lines(spec: &TestSpec) -> Vec<String> {
     if settings.obstacle_to_long_lag().is_none() {
         drawn.extend(LAG_SCENARIOS.iter().filter(|scenario| has_crash_points || !scenario.needs_disks));
     }
+    drawn.extend(settings.state_scenarios());
     drawn.extend(DISK_SCENARIOS.iter().filter(|_| has_crash_points));
     drawn.retain(|scenario| scenario.applies_to(&spec.faults.kinds));
     drawn.retain(|scenario| settings.reports_leaders || !scenario.needs_leads());
     lines.extend(drawn.iter().map(|scenario| format!("  {}: {}", scenario.name, scenario.about)));
+
+    lines.extend(combination::describe(&settings).map(|pairs| format!("  {pairs}")));
 
     lines.extend(missing_crash_points(spec));
     lines.extend(omissions::lines(&ruled_out, spec));

@@ -15,15 +15,18 @@ use growler_results::verdict::node_events::{NodeEvent, Round, Time};
 use growler_results::verdict::nodes::failovers::FailoverCount;
 use parking_lot::Mutex;
 use tokio::sync::mpsc::UnboundedReceiver;
+use tokio::task::JoinHandle;
 
 use super::ClusterFit;
 use super::maintenance::MaintenanceControl;
 use crate::clock::{RunClock, nanoseconds};
 use crate::run::Run;
+use crate::run::driver::Driver;
 use crate::run::load::Load;
 use crate::run::load::burst::Bursts;
 use crate::run::progress::Progress;
 use crate::run::recording::node_log::NodeLog;
+use crate::run::recovery::Probes;
 
 pub(crate) struct Host {
     load: Arc<Load>,
@@ -41,20 +44,25 @@ pub(crate) struct Host {
     clock: RunClock,
     /// The extra time that recovery probes allow after a long lag: a period of only writes, so that a node falls far behind.
     catch_up_time: Arc<Mutex<Duration>>,
-    /// When the write-only load of the latest long lag began.
-    lag_start: Duration,
+    /// When the write-only load of a long lag began, while it lasts.
+    lag_start: Option<Duration>,
     /// When the latest acknowledged write was invoked.
     last_write: Duration,
+    driver: Arc<dyn Driver>,
+    /// Whether the workload can delete its keys, and nobody else depends on the nodes.
+    can_empty: bool,
+    /// The task that deletes the keys of the probes.
+    deleting: Option<JoinHandle<()>>,
 }
 
 impl Host {
     /// Creates the scenarios' view of `run`, whose main phase begins at `main_start`, and subscribes to the load's successes.
-    /// Scenarios set `catch_up_time`, the extra time that recovery probes allow. `None` if the run has no scenarios.
+    /// Scenarios set the extra time that the recovery `probes` allow. `None` if the run has no scenarios.
     pub(in crate::run) fn of(
         run: &Run,
         load: &Arc<Load>,
         bursts: &Arc<Bursts>,
-        catch_up_time: &Arc<Mutex<Duration>>,
+        probes: &Probes,
         main_start: Duration,
     ) -> Option<Self> {
         run.spec.faults.scenarios.as_ref()?;
@@ -71,8 +79,11 @@ impl Host {
             fit: ClusterFit::new(&run.spec),
             maintenance: Arc::default(),
             clock: run.clock,
-            catch_up_time: Arc::clone(catch_up_time),
-            lag_start: Duration::ZERO,
+            catch_up_time: Arc::clone(&probes.catch_up_time),
+            driver: Arc::clone(&probes.driver),
+            can_empty: run.spec.target.is_ours() && run.spec.has_checkpoints && load.can_empty(),
+            deleting: None,
+            lag_start: None,
             last_write: Duration::ZERO,
         })
     }
@@ -107,6 +118,11 @@ impl ScenarioHost for Host {
             is_at_checkpoint,
             paused: self.load.paused(),
             is_reading_witnesses: self.bursts.witnesses.is_reading(),
+            has_witnesses: self.bursts.witnesses.has_any(),
+            unanswered_writes: self.bursts.flood.unanswered(),
+            can_empty: self.can_empty,
+            has_done_mix: self.load.has_emptied()
+                && self.deleting.as_ref().is_none_or(JoinHandle::is_finished),
             is_ahead_of_rate: self.load.is_ahead_of_rate(),
             lacks_minimums: self.load.lacks_minimums(),
             lacks_failovers: self
@@ -122,13 +138,28 @@ impl ScenarioHost for Host {
     }
 
     fn mix(&mut self, mix: LoadMix) {
-        self.load.set_long_lag(mix == LoadMix::OnlyWrites);
-
         match mix {
-            LoadMix::OnlyWrites => self.lag_start = self.clock.elapsed(),
-            // A cluster that stopped writing during the lag has left less to catch up with.
-            LoadMix::Usual => *self.catch_up_time.lock() = self.last_write.saturating_sub(self.lag_start),
+            LoadMix::OnlyWrites => self.lag_start = Some(self.clock.elapsed()),
+            LoadMix::Deletes if self.can_empty => {
+                self.load.begin_emptying();
+                let driver = Arc::clone(&self.driver);
+                self.deleting = Some(tokio::spawn(async move { driver.delete_probe_keys().await }));
+            }
+            LoadMix::Deletes => (),
+            LoadMix::Rereads => self.load.reread_deleted_keys(),
+            LoadMix::Usual => {
+                self.load.end_emptying();
+                if let Some(start) = self.lag_start.take() {
+                    // A cluster that stopped writing during the lag has left less to catch up with.
+                    *self.catch_up_time.lock() = self.last_write.saturating_sub(start);
+                }
+            }
         }
+        self.load.set_long_lag(mix == LoadMix::OnlyWrites);
+    }
+
+    fn flood(&mut self) {
+        self.bursts.flood.begin();
     }
 
     fn maintain(&mut self) {

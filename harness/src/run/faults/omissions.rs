@@ -102,6 +102,8 @@ fn missed_condition(until: Option<Until>, has_leader: bool) -> Option<&'static s
             "the other nodes acknowledged no write while a node was out"
         }
         Until::Serving => "a node did not serve again in time",
+        Until::Emptied => "the keys could not be deleted in time",
+        Until::Reread => "the deleted keys could not be read in time",
         Until::Read => "the latest writes could not be read back in time",
     })
 }

@@ -32,6 +32,7 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 
 use super::Load;
+use super::flood::{self, Flood};
 use super::process_ids::Processes;
 use super::witnesses::Witnesses;
 use super::{followers, noise, readers, surge};
@@ -58,6 +59,8 @@ pub(crate) struct Settings {
     pub(crate) clients: usize,
     /// Each node's clients for witness keys, which are numbered after those of bursts.
     pub(crate) witnesses: usize,
+    /// Each node's clients for floods, which are numbered after those.
+    pub(crate) flooders: usize,
     /// The extra clients of surges and noise, which come next.
     pub(crate) others: usize,
     /// The read-only clients, and then those that try followers. They are numbered last.
@@ -77,6 +80,7 @@ impl Settings {
             clients: if spec.faults.kinds.is_empty() { 0 } else { clients },
             // Caps reserve no final reads for witness keys.
             witnesses: if spec.faults.scenarios.is_some() && !spec.load.is_capped() { clients } else { 0 },
+            flooders: if spec.may_flood() { flood::CLIENTS } else { 0 },
             others: surge::clients(spec) + noise::clients(spec),
             readers: readers::clients(spec) + followers::clients(spec),
             notice: NOTICE.min(spec.load.timeout / 4),
@@ -90,7 +94,7 @@ impl Settings {
     }
 
     pub(crate) fn per_node(self) -> usize {
-        self.clients + self.witnesses
+        self.clients + self.witnesses + self.flooders
     }
 }
 
@@ -125,6 +129,7 @@ pub(crate) struct Bursts {
     settings: Settings,
     nodes: Vec<Node>,
     pub(crate) witnesses: Witnesses,
+    pub(crate) flood: Flood,
     last_restart: Mutex<Option<Instant>>,
 }
 
@@ -136,13 +141,14 @@ struct Node {
 
 impl Bursts {
     /// Spawns each node's burst and witness clients into `workers`, where they wait for orders. `before` holds the events that
-    /// were recorded before the load. `executor` opens a client of the node with the given index.
+    /// were recorded before the load. `executor` opens a client of the node with the given index, and `impatient` one of a flood.
     pub(crate) fn start(
         load: &Arc<Load>,
         settings: Settings,
         before: &[Event],
         workers: &mut JoinSet<()>,
         executor: impl Fn(usize) -> anyhow::Result<Box<dyn Executor>>,
+        impatient: impl Fn(usize) -> anyhow::Result<Box<dyn Executor>>,
     ) -> anyhow::Result<Arc<Self>> {
         let mut seeds = ChaCha8Rng::seed_from_u64(settings.seed);
         let all = settings.all(load.nodes().len()) as u64;
@@ -167,16 +173,21 @@ impl Bursts {
         }
 
         let mut members = Vec::new();
+        let first_flooder = nodes.len() * (settings.clients + settings.witnesses);
         for extra in nodes.len() * settings.clients..nodes.len() * settings.per_node() {
             let processes = Processes::of_extra(extra as u64, all, load.concurrency(), before);
-            members.push((load.concurrency() + 1 + extra as u64, processes, executor(extra % nodes.len())?));
+            let node = extra % nodes.len();
+            let executor = if extra < first_flooder { executor(node) } else { impatient(node) }?;
+            members.push((load.concurrency() + 1 + extra as u64, processes, executor));
         }
+        let flood = Flood::start(load, members.split_off(nodes.len() * settings.witnesses), workers);
         let witnesses = Witnesses::start(load, members, workers);
         Ok(Arc::new(Self {
             load: Arc::clone(load),
             settings,
             nodes,
             witnesses,
+            flood,
             last_restart: Mutex::default(),
         }))
     }

@@ -31,6 +31,13 @@ pub(super) struct Checkpoints {
     has_paused: bool,
 }
 
+impl Checkpoints {
+    /// Begins a pause of the load, unless one is under way.
+    pub(super) fn pause(&mut self, now: Duration) {
+        self.paused_at.get_or_insert(now);
+    }
+}
+
 impl Load {
     pub(crate) fn note_cap(&self) {
         self.source.lock().checkpoints.is_capped = true;
@@ -54,9 +61,11 @@ impl Load {
         pauses.iter().copied().chain(paused_at.map(|since| [since, self.clock.elapsed()])).collect()
     }
 
-    /// How long the current pause has lasted, if there is one.
+    /// How long the current pause has lasted, if it waits for the replicas.
     pub(crate) fn paused_for(&self) -> Option<Duration> {
-        self.source.lock().checkpoints.paused_at.map(|since| self.clock.elapsed().saturating_sub(since))
+        let source = self.source.lock();
+        let since = source.checkpoints.paused_at.filter(|_| !source.emptying.is_active())?;
+        Some(self.clock.elapsed().saturating_sub(since))
     }
 
     /// How long checkpoints have paused the load so far.
@@ -67,6 +76,11 @@ impl Load {
     /// Whether a checkpoint has paused the load since the last call, and so may have closed keys that nobody may touch again.
     pub(crate) fn take_pause(&self) -> bool {
         std::mem::take(&mut self.source.lock().checkpoints.has_paused)
+    }
+
+    /// Whether a fault has made a clock wrong.
+    pub(crate) fn is_skewed(&self) -> bool {
+        self.source.lock().checkpoints.is_skewed
     }
 
     /// Records an event of the nemesis. A fault that begins ends the checkpoint that is under way.
@@ -125,7 +139,7 @@ impl Load {
         };
         let is_paused = checkpoint.pauses_load();
         if is_paused {
-            source.checkpoints.paused_at.get_or_insert(context.time);
+            source.checkpoints.pause(context.time);
         }
         match next {
             Next::Op(mut read) => {
@@ -143,15 +157,21 @@ impl Load {
 
     /// Resumes the load, and has the online monitor judge the final reads that the checkpoint made.
     fn end_checkpoint(&self, source: &mut Source) {
+        if !source.emptying.is_active() {
+            self.end_pause(source);
+        }
+        if std::mem::take(&mut source.checkpoints.is_concluding) {
+            self.feed.iter().for_each(|feed| feed.end_checkpoint());
+        }
+    }
+
+    pub(super) fn end_pause(&self, source: &mut Source) {
         let now = self.clock.elapsed();
         let checkpoints = &mut source.checkpoints;
         if let Some(since) = checkpoints.paused_at.take() {
             checkpoints.pauses.push([since, now]);
             checkpoints.has_paused = true;
             self.arrivals.iter().for_each(|arrivals| arrivals.lock().resume(now));
-        }
-        if std::mem::take(&mut checkpoints.is_concluding) {
-            self.feed.iter().for_each(|feed| feed.end_checkpoint());
         }
     }
 }

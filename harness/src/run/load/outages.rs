@@ -42,6 +42,11 @@ impl Outages {
         nodes.iter().copied().filter(|node| !is_held(*node)).collect()
     }
 
+    /// Whether this node has an outage.
+    pub(crate) fn has(&self, node: usize) -> bool {
+        self.of(node).next().is_some()
+    }
+
     /// Whether requests cannot arrive at this node.
     pub(crate) fn is_unreachable(&self, node: usize) -> bool {
         self.of(node).any(|(_, outage)| outage == Outage::Unreachable)

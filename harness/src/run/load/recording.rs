@@ -106,6 +106,7 @@ impl Load {
         source.generator.update(&recorded);
         source.stale_finals.iter_mut().for_each(|stale_finals| stale_finals.update(&recorded));
         source.minimums.note(&recorded);
+        source.emptying.update(&recorded);
         if let Some(feed) = self.feed.as_ref().filter(|_| !is_held) {
             feed.send(recorded.clone());
         }

@@ -4,7 +4,7 @@
 //! the nodes under a fault are meant to fall far behind. A *stall* is a time in which requests are sent and none is served.
 
 use growler_checker::history::Name;
-use growler_workloads::workload::{Completion, Context, Executor, Invocation, Next, Service};
+use growler_workloads::workload::{BACK_OFF, Completion, Context, Executor, Invocation, Next, Service};
 
 use super::{Load, Source, readers};
 use crate::run::recording::stalls::{Demand, Stalls};
@@ -76,6 +76,14 @@ impl Load {
     /// one.
     pub(super) fn next_routed(&self, source: &mut Source, context: &Context, home: usize) -> Next {
         let only_writes = source.outages.is_long_lag && !source.is_ending;
+        // A worker with sessions cannot leave its node, and would only wait there for its timeouts.
+        let is_stranded =
+            only_writes && self.session_step.is_some() && self.has_choice() && source.outages.has(home);
+        let must_wait = is_stranded && !source.generator.holds(context.client);
+        if must_wait || (source.emptying.is_active() && !source.is_ending) {
+            return Next::Wait(BACK_OFF);
+        }
+
         let generator = &mut source.generator;
         let mut generate = |context: &Context| {
             if only_writes { generator.next_write(context) } else { generator.next(context) }
@@ -104,7 +112,10 @@ impl Load {
         // A worker with sessions is not moved off a faulty node: borrowing clients would split its session and theirs.
         match (self.session_step, self.route.leader()) {
             (Some(_), Some(leader)) if !compares_nodes => leader.current(),
-            (Some(_), None) if self.has_choice() => op.node.unwrap_or(home),
+            (Some(_), None) if self.has_choice() => op
+                .node
+                .filter(|node| !(source.outages.is_long_lag && source.outages.has(*node)))
+                .unwrap_or(home),
             // Each link to a shared endpoint may reach another replica.
             (_, None) if !self.has_choice() && compares_nodes => op.node.unwrap_or(home),
             _ => self.node_for(source, op, client, home),

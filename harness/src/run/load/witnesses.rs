@@ -8,7 +8,7 @@
 //! still wait for the old leader. A job that finds no idle client is dropped.
 //!
 //! The workloads of registers, sets, carts, counters and lists have witnesses, and so do `upsert` and an external
-//! client's `rw-register`. A run with a spending cap has none.
+//! client's `rw-register`. In `mutex`, their clients take fresh locks instead. A run with a spending cap has none.
 //!
 //! A *scenario* is a short sequence of faults that waits for the cluster's reactions. A *job* is one task for a witness client:
 //! to write a new witness, or to read one.
@@ -22,7 +22,7 @@ use growler_checker::history::EventType;
 use growler_nemesis::fault::outage::Outage;
 use growler_nemesis::scenario::messages::WitnessOrder;
 use growler_workloads::dynamodb::exchange;
-use growler_workloads::workload::{BACK_OFF, Executor, Invocation, Service, Witness};
+use growler_workloads::workload::{BACK_OFF, Executor, Generator, Invocation, Service, Witness};
 use parking_lot::Mutex;
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 use tokio::task::JoinSet;
@@ -168,6 +168,11 @@ impl Witnesses {
         keys.unread.clear();
     }
 
+    /// Whether a witness has ever been acknowledged.
+    pub(crate) fn has_any(&self) -> bool {
+        self.keys.lock().count > 0
+    }
+
     pub(crate) fn is_reading(&self) -> bool {
         let keys = self.keys.lock();
         !keys.unread.is_empty() || keys.open_sweep_reads > 0
@@ -269,7 +274,12 @@ impl Client {
     }
 
     async fn write(&mut self) {
-        let Some(witness) = self.load.new_witness() else { return };
+        let Some(witness) = self.load.new_witness() else {
+            if let Some(write) = self.load.unless_idle(|generator| generator.fresh_write()) {
+                self.send(&write).await;
+            }
+            return;
+        };
         if self.send(&witness.write).await {
             self.keys.lock().add(witness);
             self.delete().await;
@@ -327,8 +337,13 @@ impl Client {
 
 impl Load {
     fn new_witness(&self) -> Option<Witness> {
+        self.unless_idle(|generator| generator.witness())
+    }
+
+    /// Asks the generator, unless the final reads have begun or the store is being emptied.
+    fn unless_idle<T>(&self, ask: impl FnOnce(&mut dyn Generator) -> Option<T>) -> Option<T> {
         let mut source = self.source.lock();
-        if source.is_ending { None } else { source.generator.witness() }
+        if source.is_ending || source.emptying.is_active() { None } else { ask(&mut *source.generator) }
     }
 
     /// The mean time between two operations under `--rate`. Zero without a rate.

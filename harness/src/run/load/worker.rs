@@ -30,7 +30,9 @@ impl Load {
                 return;
             }
 
-            let (request, intended) = match self.begin_checkpoint_read(client, &mut processes, home) {
+            let unpaced = self.begin_checkpoint_read(client, &mut processes, home);
+            let unpaced = unpaced.or_else(|| self.begin_emptying_request(client, &mut processes, home));
+            let (request, intended) = match unpaced {
                 Some(request) => (request, None),
                 None => {
                     let intended = match self.next_turn(&mut mode).await {

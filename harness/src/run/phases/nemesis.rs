@@ -25,7 +25,7 @@ use crate::run::load::Load;
 use crate::run::load::minimums::Minimums;
 use crate::run::load::surge::Overtime;
 use crate::run::recording::marks::Marks;
-use crate::spec::Scenarios;
+use crate::spec::{ClusterFile, Scenarios};
 use crate::target::OwnCluster;
 
 pub(super) type NemesisTask = JoinHandle<(NemesisReport, ScenarioReport)>;
@@ -136,8 +136,16 @@ impl Run {
 
     pub(super) fn new_nemesis(&self, plan: Plan, scene: &Scene<'_>, load: &Arc<Load>) -> Nemesis {
         let load = Arc::clone(load);
+        let (log, clock) = (self.node_log.clone(), self.clock);
+        let logs_skew = self.spec.target.cluster().is_some_and(ClusterFile::may_exit_under_skew);
+        let was_skewed = parking_lot::Mutex::new(false);
         let sink = move |event: NemesisEvent| {
+            let mut was_skewed = was_skewed.lock();
             load.record_fault(Event::new(Process::Nemesis, EventType::Info, event.f, event.value));
+            let is_active = logs_skew && load.is_skewed();
+            if std::mem::replace(&mut *was_skewed, is_active) != is_active {
+                log.append(NodeEvent::UnpromisedSkew { at: clock.now(), is_active });
+            }
         };
         let cluster = scene.driver.with_faults(scene.system.cluster());
         Nemesis::with_roster(

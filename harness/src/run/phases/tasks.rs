@@ -74,7 +74,8 @@ impl Run {
         let readers = open_readers(&self.spec, scene).await?;
         let watching = Watching::of(&self.spec, || scene.driver.checks(&self.spec.promise));
         self.say_limit_of_fail_fast();
-        let control = Control::new(self.interrupt.clone(), watching).context("cannot start a thread")?;
+        let control = Control::new(self.interrupt.clone(), watching, self.spec.fail_fast)
+            .context("cannot start a thread")?;
         let load = Arc::new(self.new_load(scene, &control));
 
         // The load learns which nodes to avoid before the workers send their first requests.
@@ -95,7 +96,7 @@ impl Run {
         // A late surge prolongs the load, so that the recovery from it can be measured.
         let end = surge::load_end(&self.spec, &plan, end);
         let overtime = Overtime::new(&self.spec, &plan, end);
-        let host = Host::of(self, &load, &bursts, &scene.probes.catch_up_time, start);
+        let host = Host::of(self, &load, &bursts, scene.probes, start);
         let maintenance = host.as_ref().map(Host::maintenance).unwrap_or_default();
         let nemesis = self.new_nemesis(plan, scene, &load).observed_by(bursts).controlling(surges);
         let in_force = nemesis.in_force();
@@ -150,6 +151,7 @@ impl Run {
             control.mode(),
         );
         load.require(self.minimums(scene));
+        load.note_earlier_keys(&scene.before);
         load.confine(self.spec.target.regions());
         if self.spec.load.is_capped() {
             load.note_cap();
@@ -189,11 +191,14 @@ impl Run {
         let spec = &self.spec;
         let nodes = load.nodes().len();
         let settings = burst::Settings::of(spec);
-        let bursts = Bursts::start(load, settings, &scene.before, workers, |node| {
+        let executor = |node| {
             if spec.is_leader_only() { scene.driver.reader(node) } else { scene.driver.executor(node) }
+        };
+        let bursts = Bursts::start(load, settings, &scene.before, workers, executor, |node| {
+            scene.driver.impatient(node)
         })?;
 
-        // Extra clients are numbered in this order: bursts, witnesses, surges, noise, readers, followers.
+        // Extra clients are numbered in this order: bursts, witnesses, floods, surges, noise, readers, followers.
         let first_surging = nodes * settings.per_node();
         let all = settings.all(nodes);
         let member = |extra: usize, executor| -> Member {

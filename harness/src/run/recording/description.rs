@@ -37,6 +37,7 @@ pub(crate) fn test_file(spec: &TestSpec, started: jiff::Timestamp) -> TestFile {
         nodes: spec.target.nodes(),
         host: host(spec),
         baseline: spec.baseline.clone(),
+        left_out: spec.left_out_kinds(),
         deployment: Some(spec.deployment),
         logs_may_hold_secrets: Some(false),
         program: spec.linked().map(|linked| Program::new(linked.command.clone())),

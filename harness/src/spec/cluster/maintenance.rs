@@ -33,10 +33,14 @@ impl Maintenance {
     pub(super) fn check(&self, variables: &Variables, has_disks: bool) -> anyhow::Result<()> {
         ensure!(self.pause() >= EVERY_MIN, "`every` must be at least {EVERY_MIN:?}");
         ensure!(
-            !has_disks || !uses_any(&self.run, &["data"]),
+            !has_disks || !self.uses_data(),
             "with disks, it cannot use `data`: it would outlive a power loss of its node; ask the server to do the work"
         );
         variables.fill(&self.run).map(drop).context("run")
+    }
+
+    pub(super) fn uses_data(&self) -> bool {
+        uses_any(&self.run, &["data"])
     }
 
     pub(crate) fn excludes(&self, workload: &str) -> bool {

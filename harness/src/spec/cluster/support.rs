@@ -23,9 +23,8 @@ impl ClusterFile {
     /// always included, because the nodes' addresses depend on them, and so are disks if the run has crash points.
     pub(crate) fn mechanisms_for(&self, kinds: &[String]) -> Vec<Mechanism> {
         let is_needed = |mechanism: &Mechanism| {
-            let mut needed = kinds.iter().flat_map(|kind| needs(kind));
             *mechanism == Mechanism::Namespaces
-                || needed.any(|need| Mechanism::of(*need) == Some(*mechanism))
+                || kinds.iter().any(|kind| mechanism.is_needed_by(kind))
                 || (*mechanism == Mechanism::Disks && self.has_crash_points)
         };
         self.local_mechanisms().iter().copied().filter(is_needed).collect()
@@ -90,6 +89,9 @@ impl ClusterFile {
                 self.has_only_processes() || self.has_agents() && mechanism == Mechanism::Clocks;
             let nodes = if is_possible { "" } else { ", and nodes that growler starts with `run`" };
             let setting = mechanism.setting();
+            if let Some((_, why)) = self.left_out.iter().find(|(left_out, _)| *left_out == mechanism) {
+                return Some(format!("the fault {kind} is not possible: {why}"));
+            }
             return (!self.uses(mechanism)).then(|| format!("the fault {kind} needs `{setting}`{nodes}"));
         }
         match need {

@@ -82,7 +82,7 @@ impl Written {
         let mut commands = BTreeMap::new();
         for (name, command) in &self.maintenance {
             for (index, node) in nodes.values().enumerate() {
-                let checked = command.get_ref().check(&example(index, &node.ports), self.disks);
+                let checked = command.get_ref().check(&example(index, &node.ports), self.disks == Some(true));
                 checked.with_context(|| format!("{}: maintenance.{name}", text.at(command)))?;
             }
             commands.insert(name.clone(), command.get_ref().clone());
@@ -98,8 +98,8 @@ impl Written {
     ) -> anyhow::Result<Vec<Mechanism>> {
         let opted = [
             (Mechanism::Namespaces, self.network == NetworkKind::Namespaces),
-            (Mechanism::Clocks, self.clocks),
-            (Mechanism::Disks, self.disks),
+            (Mechanism::Clocks, self.clocks == Some(true)),
+            (Mechanism::Disks, self.disks == Some(true)),
         ];
         let mechanisms: Vec<_> =
             opted.into_iter().filter_map(|(mechanism, on)| on.then_some(mechanism)).collect();
@@ -111,7 +111,11 @@ impl Written {
         if self.network == NetworkKind::Namespaces && nodes.len() > SwitchNetwork::MAX_NODES {
             bail!("{}: namespaces hold at most {} nodes", text.name, SwitchNetwork::MAX_NODES);
         }
-        if let Some(patterns) = self.corrupt_files.as_ref().filter(|_| !self.disks) {
+        if self.max_skew.is_some_and(|skew| skew.is_zero()) {
+            bail!("{}: `max-skew` must be positive; for no skew, write `clocks = false`", text.name);
+        }
+        let has_disks = self.disks.unwrap_or(are_processes(nodes));
+        if let Some(patterns) = self.corrupt_files.as_ref().filter(|_| !has_disks) {
             bail!("{}: `corrupt-files` needs `{}`", text.at(patterns), Mechanism::Disks.setting());
         }
         Ok(mechanisms)

@@ -10,7 +10,8 @@ use growler_nemesis::stage::Capability;
 use growler_store::node::Style;
 use growler_workloads::descriptor::Descriptor;
 
-use super::{each_once, fixed_plan, planner};
+use super::defaults::{has_default_faults, is_optional};
+use super::{each_once, fixed_plan};
 use crate::spec::{Store, Target, TestOptions, needs};
 
 /// The capabilities that a plain endpoint offers to faults.
@@ -79,13 +80,15 @@ pub(super) fn possible(
     let (mut can, mut skipped) = (Vec::new(), Vec::new());
     for kind in kinds {
         let Some(why) = missing(&kind) else {
-            let Some(why) = target.cluster().and_then(|file| file.unavailable(&kind)) else {
+            let Some(why) = target
+                .cluster()
+                .filter(|_| !is_optional(&kind, options, target))
+                .and_then(|file| file.unavailable(&kind))
+            else {
                 can.push(kind);
                 continue;
             };
-            let is_default =
-                options.faults.is_empty() && (options.plan.is_none() || planner::named(options).is_some());
-            if !is_default && !options.skip_impossible {
+            if !has_default_faults(options) && !options.skip_impossible {
                 return Err(why).context(format!("the fault {kind} does not work on this machine"));
             }
             skipped.push(format!("the fault {kind} does not work on this machine, and was skipped: {why}"));

@@ -225,6 +225,10 @@ impl Agents {
         all
     }
 
+    pub(super) fn remotes(&self) -> impl Iterator<Item = (&NodeName, &RemoteNode)> {
+        self.nodes.iter().map(|(name, node)| (name, &node.remote))
+    }
+
     /// The programs that have disappeared from the nodes' cgroups since the last call, as `(node, program)`.
     pub(super) fn take_cgroup_losses(&self) -> Vec<(&NodeName, String)> {
         let mut all = Vec::new();

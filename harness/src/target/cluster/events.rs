@@ -4,7 +4,7 @@
 //! node's process. A *log alarm* is a logged line that counts as a crash. A *shortage* is a lack of file descriptors or disk
 //! space. A *window* is one of the consecutive runs of a *watch* (`growler watch`).
 
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use growler_nemesis::agent::exit_log::RemoteExit;
 use growler_nemesis::cluster::Processes;
@@ -21,6 +21,9 @@ use crate::clock::RunClock;
 use crate::interrupt::Interrupt;
 use crate::spec::Lifecycle;
 use crate::target::shortage;
+
+/// A command may explain the end of a container's process, if another appears within five seconds.
+const EXPLAINED_WITHIN: Duration = Duration::from_secs(6);
 
 impl OwnCluster {
     pub(in crate::target) fn setting(&self) -> Setting {
@@ -126,6 +129,35 @@ impl OwnCluster {
             events.extend(self.nodes.disk_faults.take_alarms(name, &node.alarms, clock));
         }
         events
+    }
+
+    /// The new alarms, and the ends of the processes that growler created, apart from its children. Nothing is taken.
+    pub(in crate::target) fn preview_failures(&self, clock: RunClock) -> Vec<NodeEvent> {
+        let mut events = Vec::new();
+        let mut server_ends = self.nodes.servers.ends();
+        let settled = Instant::now().checked_sub(EXPLAINED_WITHIN).filter(|_| self.nodes.file.is_ours());
+        for ((node, remote), settled) in
+            self.nodes.agents.get().into_iter().flat_map(Agents::remotes).zip(settled.into_iter().cycle())
+        {
+            let (exits, ends) = remote.preview(settled);
+            events.extend(exits.iter().map(|exit| remote_exit(node.clone(), exit, clock)));
+            server_ends.extend(
+                ends.into_iter()
+                    .filter(|(time, _)| *time < settled)
+                    .map(|(time, end)| (node.clone(), time, end)),
+            );
+        }
+        events.extend(
+            server_ends.into_iter().map(|(node, time, end)| server_end(node, clock.time_of(time), end)),
+        );
+        for (name, node) in &self.nodes.file.nodes {
+            events.extend(self.nodes.disk_faults.preview_alarms(name, &node.alarms, clock));
+        }
+        events
+    }
+
+    pub(in crate::target) fn preview_interventions(&self, clock: RunClock) -> Vec<NodeEvent> {
+        [self.nodes.runner.interventions.events(clock), self.nodes.disk_faults.preview_faults(clock)].concat()
     }
 
     /// Events for the services of a stack that are not nodes, and have failed. Empty without a stack.

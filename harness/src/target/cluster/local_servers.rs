@@ -109,6 +109,14 @@ impl LocalServers {
         all
     }
 
+    /// The same without forgetting them.
+    pub(super) fn ends(&self) -> Vec<(NodeName, Instant, ServerEnd)> {
+        let of_node = |(node, observed): (&NodeName, &Arc<Mutex<Observed>>)| {
+            Vec::from_iter(observed.lock().ends.iter().map(|(time, end)| (node.clone(), *time, end.clone())))
+        };
+        self.observed.iter().flat_map(of_node).collect()
+    }
+
     pub(super) fn note_ready(&self, node: &str) {
         if let Some(observed) = self.observed.get(node).filter(|one| one.lock().first_ready.is_none()) {
             // An earlier end must not be noticed later.

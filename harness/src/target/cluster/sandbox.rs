@@ -21,6 +21,10 @@ use growler_plan::site::mask_paths_with;
 use growler_results::text::secrets::redacted_name;
 
 use crate::mechanism::Mechanism;
+use crate::platform::standby::Standby;
+use crate::terminal::say;
+
+const NO_START: &str = "the cluster did not start on growler's disks";
 
 #[derive(Debug, Default)]
 pub(super) struct Sandbox {
@@ -35,6 +39,33 @@ pub(crate) fn enter_namespaces(mechanisms: &[Mechanism]) -> anyhow::Result<()> {
     let Some(mechanism) = needing.find(|mechanism| mechanisms.contains(mechanism)) else { return Ok(()) };
     let entered = growler_nemesis::namespace::enter(mechanism == Mechanism::Namespaces);
     entered.with_context(|| unusable(mechanism))
+}
+
+/// The process that starts a cluster again without its default disks, if the first start fails.
+#[derive(Debug, Default)]
+pub(crate) struct Fallback(Option<Standby>);
+
+impl Fallback {
+    /// Call it before [`enter_namespaces`]. It fails, with a clause that says why, in a process that must go on without the disks.
+    pub(crate) fn prepare(are_disks_optional: bool, mechanisms: &[Mechanism]) -> Result<Self, String> {
+        (are_disks_optional && mechanisms.contains(&Mechanism::Disks))
+            .then(Standby::start)
+            .transpose()
+            .map(Self)
+    }
+
+    pub(crate) fn is_possible(&self) -> bool {
+        self.0.is_some()
+    }
+
+    /// Runs the command again without the disks, and exits as that does. It returns only if the disks are not optional. `error` is
+    /// why the cluster did not start. No runtime may be running on this thread.
+    pub(crate) fn take(&mut self, error: &str) {
+        if let Some(standby) = self.0.take() {
+            say(&format!("{NO_START}, so it starts again without them: {error}"));
+            standby.take_over(NO_START);
+        }
+    }
 }
 
 fn unusable(mechanism: Mechanism) -> anyhow::Error {

@@ -4,8 +4,8 @@ use std::io;
 use std::time::Duration;
 
 use fuser::{
-    FileAttr, FileHandle, FopenFlags, Generation, ReplyAttr, ReplyCreate, ReplyData, ReplyEmpty, ReplyEntry,
-    ReplyStatfs,
+    Errno, FileAttr, FileHandle, FopenFlags, Generation, ReplyAttr, ReplyCreate, ReplyData, ReplyEmpty,
+    ReplyEntry, ReplyStatfs, ReplyXattr,
 };
 use nix::sys::statvfs::Statvfs;
 
@@ -38,6 +38,16 @@ pub(super) fn reply_attributes(reply: ReplyAttr, result: io::Result<FileAttr>) {
 
 pub(super) fn reply_data(reply: ReplyData, result: io::Result<Vec<u8>>) {
     match result {
+        Ok(bytes) => reply.data(&bytes),
+        Err(error) => reply.error(error.into()),
+    }
+}
+
+/// `size` is that of the caller's buffer. With none, it asks for the size that it needs.
+pub(super) fn reply_sized(reply: ReplyXattr, size: u32, result: io::Result<Vec<u8>>) {
+    match result {
+        Ok(bytes) if size == 0 => reply.size(bytes.len() as u32),
+        Ok(bytes) if bytes.len() > size as usize => reply.error(Errno::ERANGE),
         Ok(bytes) => reply.data(&bytes),
         Err(error) => reply.error(error.into()),
     }

@@ -5,13 +5,13 @@ use std::io;
 
 use growler_plan::site::DiskCall;
 use growler_plan::undone::{Undone, UndoneChange};
-use rand::SeedableRng;
 use rand::rngs::ChaCha8Rng;
 use rand::seq::IndexedRandom;
+use rand::{RngExt, SeedableRng};
 
 use super::Volume;
 use crate::disk::journal::{FileSystem, Operation};
-use crate::disk::undo::{Change, ChangeKind, Loss, Tear, roll_back};
+use crate::disk::undo::{Change, ChangeKind, Loss, SECTOR, Tear, crosses_sector, roll_back};
 
 /// What is lost of one file, which had this path.
 struct FileLoss {
@@ -95,10 +95,8 @@ impl Volume {
             |one: &FileSystem| (tear.is_none() || *one != FileSystem::Btrfs) && self.losses(*one) == losses;
         let file_systems =
             FileSystem::ALL.into_iter().filter(is_alike).map(|system| system.name().to_owned()).collect();
-        let mut tear = tear.and_then(|seed| {
-            let mut rng = ChaCha8Rng::seed_from_u64(seed);
-            Some(Tear { last: **Vec::from_iter(&losses).choose(&mut rng)?, rng })
-        });
+        let tears_latest = std::mem::take(&mut self.tears_latest_write);
+        let mut tear = tear.and_then(|seed| self.draw_tear(&losses, tears_latest, seed));
 
         let named =
             BTreeSet::from_iter(self.tree.inodes.keys().copied().filter(|id| self.tree.has_name(*id)));
@@ -120,6 +118,19 @@ impl Volume {
 
         self.close_files();
         Ok((total, undone))
+    }
+
+    /// Chooses how far the `losses` survive: into the latest write that can be torn, or else up to any of them.
+    fn draw_tear(&self, losses: &BTreeSet<u64>, tears_latest: bool, seed: u64) -> Option<Tear> {
+        let mut rng = ChaCha8Rng::seed_from_u64(seed);
+        let writes = self.unsynced.values().flatten().filter(|change| {
+            change.is_dirty_write() && losses.contains(&change.sequence) && crosses_sector(&change.bytes())
+        });
+        let Some(write) = writes.max_by_key(|change| change.sequence).filter(|_| tears_latest) else {
+            return Some(Tear { last: **Vec::from_iter(losses).choose(&mut rng)?, cut: None, rng });
+        };
+        let sector = rng.random_range(write.offset / SECTOR + 1..write.bytes().end.div_ceil(SECTOR));
+        Some(Tear { last: write.sequence, cut: Some(sector * SECTOR), rng })
     }
 
     /// Discards the pages whose writeback has failed, as the kernel may once no process uses them. None if there were none.

@@ -327,6 +327,22 @@ fn a_power_loss_inside_a_sync_keeps_all_part_or_none() {
 }
 
 #[test]
+fn an_aimed_tear_cuts_the_latest_write_that_crosses_a_sector() {
+    for seed in 0..20 {
+        let (mut volume, _directory) = volume();
+        let id = create(&mut volume, name(0));
+        sync(&mut volume, id);
+        // The 15th and the 30th record cross a sector.
+        for record in 0..31 {
+            volume.write(id, record * 35, &[1; 35]).unwrap();
+        }
+        volume.tears_latest_write = true;
+        volume.lose_unsynced(FileSystem::Xfs, Some(seed)).unwrap();
+        assert_eq!(content(&mut volume, id), [1; 1024]);
+    }
+}
+
+#[test]
 fn a_truncation_never_survives_without_the_rename_before_it() {
     let mut outcomes = BTreeSet::new();
     for seed in 0..40 {

@@ -27,7 +27,7 @@ pub(crate) const KIND: FaultKind = FaultKind {
     name: "corrupt",
     heal: "start-corrupted",
     about: "kills nodes of one fixed minority, flips bits in their files or truncates them, and restarts \
-            them; needs `disks` in the cluster file",
+            them; needs nodes with `run`",
     needs: &[Capability::Processes, Capability::Disks],
     effects: Effects { processes: OnProcesses::Down, links: OnLinks::None, data: OnData::Corrupted },
     draw,

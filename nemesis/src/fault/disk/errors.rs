@@ -25,8 +25,7 @@ use crate::stage::{Capability, FaultId, Stage};
 pub(crate) const FULL: FaultKind = FaultKind {
     name: "disk-full",
     heal: "free-disk",
-    about: "fails writes that need space with ENOSPC, then restarts the nodes that got one; needs `disks` in \
-            the cluster file",
+    about: "fails writes that need space with ENOSPC, then restarts the nodes that got one; needs nodes with `run`",
     needs: &[Capability::Processes, Capability::Disks],
     effects: Effects { processes: OnProcesses::Restarted, links: OnLinks::None, data: OnData::Failing },
     draw: Draw::processes,
@@ -38,8 +37,7 @@ pub(crate) const FULL: FaultKind = FaultKind {
 pub(crate) const ERROR: FaultKind = FaultKind {
     name: "disk-error",
     heal: "repair-disk",
-    about: "fails disk calls with EIO and then restarts the nodes that got one, or delays syncs; needs `disks` \
-            in the cluster file",
+    about: "fails disk calls with EIO and then restarts the nodes that got one, or delays syncs; needs nodes with `run`",
     needs: &[Capability::Processes, Capability::Disks],
     effects: Effects { processes: OnProcesses::Restarted, links: OnLinks::None, data: OnData::Failing },
     draw: draw_error,

@@ -11,6 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use async_trait::async_trait;
 use futures_util::future::join_all;
+use growler_plan::site::Moment;
 use growler_plan::undone::Undone;
 use growler_plan::{FaultEntry, NodeName};
 use rand::RngExt;
@@ -32,8 +33,7 @@ use crate::stage::{Capability, Stage};
 pub(crate) const KIND: FaultKind = FaultKind {
     name: "power-loss",
     heal: "power-on",
-    about: "kills nodes, discards or tears their unsynced writes, and restarts them; needs `disks` in the \
-            cluster file",
+    about: "kills nodes, discards or tears their unsynced writes, and restarts them; needs nodes with `run`",
     needs: &[Capability::Processes, Capability::Disks],
     effects: Effects { processes: OnProcesses::Down, links: OnLinks::None, data: OnData::Lost },
     draw: |draw| with_tear(draw.processes(), &mut draw.rng),
@@ -110,9 +110,15 @@ impl Fault for PowerLoss {
     async fn await_moment(&mut self, stage: &Stage) -> Result<(), String> {
         self.kill.await_moment(stage).await?;
 
-        let Some(strike) = self.kill.strike().filter(|strike| strike.point.follows_unsynced_call()) else {
+        let Some(strike) = self.kill.strike() else { return Ok(()) };
+        if let Some(disks) = stage.cluster().crash_points().filter(|_| strike.point.moment == Moment::Within)
+        {
+            disks.tear_latest_write(&strike.node);
+            self.fields.tear.get_or_insert(self.fields.pick);
+        }
+        if !strike.point.follows_unsynced_call() {
             return Ok(());
-        };
+        }
         self.is_kill = self.fields.or_kill;
         // Nobody has chosen a tear for a point that was reached in passing, and without one the call cannot survive.
         if strike.is_in_passing {

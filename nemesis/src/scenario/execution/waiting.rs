@@ -28,8 +28,13 @@ impl Execution {
             // A wrong guess is healed before its node starts an election.
             (Guess::Retried, true) => Successor::Unknown(Duration::ZERO),
             // An external node returns as soon as writes resume.
-            (Guess::Unneeded, true) if !context.settings.is_external => Successor::Unneeded(failover),
-            (Guess::Unneeded, _) => Successor::Unknown(failover.min(limit)),
+            (Guess::OneOfSeveral | Guess::Leaderless, true) if !context.settings.is_external => {
+                Successor::Unneeded(failover)
+            }
+            (Guess::Leaderless, false) if !context.settings.is_external => {
+                Successor::Unneeded(Duration::ZERO)
+            }
+            (Guess::OneOfSeveral | Guess::Leaderless, _) => Successor::Unknown(failover.min(limit)),
             _ => Successor::Unknown(long_hold.min(limit)),
         }
     }
@@ -40,6 +45,9 @@ impl Execution {
         if step.maintain {
             context.commands.push(Command::Maintain);
         }
+        if step.flood {
+            context.commands.push(Command::Flood);
+        }
         let Some(until) = step.until else {
             if step.hold.is_some() {
                 context.commands.push(Command::Witness(WitnessOrder::Write));
@@ -48,8 +56,10 @@ impl Execution {
             return true;
         };
 
+        if let Some(mix) = until.mix() {
+            self.set_mix(mix, context);
+        }
         if until == Until::LongLag {
-            context.commands.push(Command::Mix(LoadMix::OnlyWrites));
             let outages = self.faults.iter_mut().filter(|fault| fault.is_outage && fault.is_held());
             outages.for_each(|fault| fault.is_long_lag = true);
         }
@@ -124,7 +134,7 @@ impl Execution {
         }
 
         match until {
-            Until::LongLag => context.commands.push(Command::Mix(LoadMix::Usual)),
+            Until::LongLag => self.set_mix(LoadMix::Usual, context),
             Until::Serving => {
                 self.has_caught_up |=
                     self.faults.iter().any(|fault| fault.is_long_lag && fault.took_effect == Some(true));
@@ -156,6 +166,7 @@ pub(super) fn deadline(step: &Step, context: &Context<'_>, tests_leader: bool) -
         Some(Until::Failover | Until::FirstCommit) if tests_leader => failover.failover_deadline(),
         Some(Until::ManyWrites) => failover.deadline().min(failover.window).min(MANY_WRITES_TIME),
         Some(Until::LongLag) => context.settings.longest_lag(),
+        Some(Until::Emptied | Until::Reread) => context.settings.recovery,
         Some(_) => failover.deadline(),
     })
 }

@@ -4,13 +4,13 @@
 //! 1. When time is short, a goal whose first step injects a kind of fault that has yet to take effect.
 //! 2. A goal that uses a neglected kind: one that has yet to take effect, or one that the user added to the default ones and
 //!    that is short of its share of the time.
-//! 3. A long lag or its repetition, once a third of the run's limit has passed. On a slow cluster they would otherwise come too
-//!    late to end.
-//! 4. A disk site, if crashes at sites have had less than a third of the time. Many bugs show only in some crashes at their site.
+//! 3. A long lag or its repetition, once only their time is left.
+//! 4. A disk site that is due, if crashes at sites have had less than a third of the time. Many bugs show only in some crashes at their site.
 //! 5. A goal that is not met.
 //! 6. Once all are met: random scenarios, and in between any goal again.
 //!
-//! Within a rule, the goal that is least met for its cost wins. Among equals, crashes at disk sites share the time with the
+//! Within a rule, a periodic call that is not due comes last. Otherwise the goal that is least met for its cost wins, so one round
+//! of the cheap scenarios precedes the pairs, and most of those precede the long lag and the second round. Among equals, crashes at disk sites share the time with the
 //! other scenarios, which keep their order.
 
 use std::time::Duration;
@@ -20,14 +20,17 @@ use rand::rngs::ChaCha8Rng;
 use rand::seq::IndexedRandom;
 
 use super::aim::{Aim, Situation};
+use super::pairs::best_gain;
 use super::{Goal, Goals};
 use crate::fault::properties::Property;
 use crate::fault::registry::DEFAULT_FAULTS;
 use crate::scenario::catalogue::POWER_LOSS;
+use crate::scenario::combination::Pair;
 
 /// The least comes first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct Rank {
+    must_wait: bool,
     /// What the goal will have cost after its next try.
     cost: u32,
     /// The time that crashes at sites have had, or else that of the other scenarios.
@@ -86,15 +89,20 @@ impl Goals {
     }
 
     fn choose_due_lag(&self, situation: &Situation<'_>, rng: &mut ChaCha8Rng) -> Option<usize> {
-        let is_lag = |goal: &Goal| {
-            matches!(goal.aim, Aim::LongLag | Aim::CrashesAfterLongLag) && goal.is_open(situation)
+        let Situation { settings, sites, now, .. } = *situation;
+        let is_due = |goal: &Goal| match goal.aim {
+            Aim::LongLag => {
+                settings.is_lag_due(now, if sites.is_empty() { 1 } else { 2 }, settings.longest_lag())
+            }
+            Aim::CrashesAfterLongLag => settings.is_lag_due(now, 1, self.spent.on_lag),
+            _ => false,
         };
-        situation.is_lag_due.then(|| self.best(is_lag, situation, rng)).flatten()
+        self.best(|goal| !situation.is_urgent && is_due(goal) && goal.is_open(situation), situation, rng)
     }
 
     fn choose_neglected_site(&self, situation: &Situation<'_>, rng: &mut ChaCha8Rng) -> Option<usize> {
         let are_neglected = 3 * self.spent.on_sites < self.spent.total;
-        let is_site = |goal: &Goal| matches!(goal.aim, Aim::Site(_));
+        let is_site = |goal: &Goal| goal.aim.activity().is_some() && !goal.aim.must_wait(situation);
         are_neglected.then(|| self.best(is_site, situation, rng)).flatten()
     }
 
@@ -119,32 +127,38 @@ impl Goals {
         rng: &mut ChaCha8Rng,
     ) -> Option<usize> {
         let goals =
-            self.all.iter().enumerate().filter(|(_, goal)| goal.can_be_served(situation) && is_wanted(goal));
-        let mut ranked = Vec::from_iter(goals.map(|(index, _)| (self.rank(index, situation), index)));
+            self.all.iter().enumerate().filter(|(_, goal)| is_wanted(goal) && goal.can_be_served(situation));
+        let open_pairs = self.open_pairs();
+        let mut ranked =
+            Vec::from_iter(goals.map(|(index, _)| (self.rank(index, &open_pairs, situation), index)));
 
         let (least, _) = *ranked.iter().min()?;
         ranked.retain(|(rank, _)| *rank == least);
         ranked.choose(rng).map(|(_, index)| *index)
     }
 
-    fn rank(&self, index: usize, situation: &Situation<'_>) -> Rank {
+    fn rank(&self, index: usize, open_pairs: &[Pair], situation: &Situation<'_>) -> Rank {
         let goal = &self.all[index];
-        let cost = (goal.tries.max(goal.reached) + 1).saturating_mul(goal.aim.demand(situation).cost);
+        let mut cost = goal.aim.demand(situation).cost;
+        if let Aim::Pair(pair) = goal.aim {
+            cost += 3_u32.saturating_sub(best_gain(pair, open_pairs, situation) as u32);
+        }
+        let rank = Rank {
+            must_wait: goal.aim.must_wait(situation),
+            cost: (goal.tries.max(goal.reached) + 1).saturating_mul(cost),
+            time_of_family: self.spent.total - self.spent.on_sites,
+            is_site: false,
+            tries: goal.tries,
+            position: index,
+        };
         match &goal.aim {
-            Aim::Site(site) => Rank {
-                cost,
+            Aim::Site(site, _) | Aim::TornWrite(site) => Rank {
                 time_of_family: self.spent.on_sites,
                 is_site: true,
-                tries: goal.tries,
                 position: site.call as usize,
+                ..rank
             },
-            _ => Rank {
-                cost,
-                time_of_family: self.spent.total - self.spent.on_sites,
-                is_site: false,
-                tries: goal.tries,
-                position: index,
-            },
+            _ => rank,
         }
     }
 }

@@ -124,12 +124,14 @@ fn one_wait_in_vain_gives_up_on_all_sites_that_did_not_recur() {
     let mut sites = CrashSites::default();
     let [one, two, log] = ["one", "two", "log"].map(|path| Site::new(DiskCall::Rename, path));
     for (site, second) in [(&one, 1), (&two, 1), (&log, 9)] {
-        sites.note_use(site, Activity::Service, second * SECOND);
+        for earlier in [SECOND / 2, SECOND / 4, std::time::Duration::ZERO] {
+            sites.note_use(site, &"n1".to_owned(), Activity::Service, second * SECOND - earlier);
+        }
     }
     let missed = CrashAim { point: one.point(0), reached_by: None, wait: Some(3 * SECOND) };
     sites.note_crash(&missed, Some(Activity::Service), 10 * SECOND);
 
-    assert_eq!(sites.activities(&two), []);
+    assert!(!sites.is_expected(&two, Activity::Service));
     assert_eq!(sites.spared(), [&log]);
 }
 

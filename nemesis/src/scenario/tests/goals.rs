@@ -170,13 +170,17 @@ fn members_leave_and_rejoin_and_often_beside_another_fault() {
 }
 
 #[test]
-fn a_long_lag_is_due_after_a_third_of_any_run_that_is_not_short() {
+fn a_long_lag_is_due_when_only_its_time_is_left_in_a_run_that_is_not_short() {
     let open_ended = with_default_faults(3);
     let fixed = with_default_faults(3).with_time(300 * SECOND);
     let short = with_default_faults(3).with_time(60 * SECOND);
 
     for settings in [&open_ended.settings, &fixed.settings] {
-        assert!(!settings.is_lag_due(60 * SECOND) && settings.is_lag_due(120 * SECOND));
+        let is_due = |now, lags| settings.is_lag_due(now * SECOND, lags, 100 * SECOND);
+        assert_eq!(
+            [is_due(60, 2), is_due(80, 2), is_due(180, 1), is_due(190, 1)],
+            [false, true, false, true]
+        );
     }
-    assert!(!short.settings.is_lag_due(50 * SECOND));
+    assert!(!short.settings.is_lag_due(50 * SECOND, 1, 20 * SECOND));
 }

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use growler_plan::site::{CrashPoint, Site};
+use growler_plan::site::{CrashPoint, DiskCall, Site};
 use growler_plan::{Change, FaultEntry, NodeName};
 
 use crate::draw::{Capabilities, PlanRequest};
@@ -76,6 +76,7 @@ struct Cluster {
     /// What each node that has returned does next, and when.
     returns: BTreeMap<NodeName, (Activity, Duration)>,
     is_maintained: bool,
+    flooded: u64,
     left: Vec<NodeName>,
     observations: Vec<Observation>,
     outcome: Outcome,
@@ -102,6 +103,7 @@ impl Simulation {
             earliest_end: Some(30 * SECOND),
             is_brief: false,
             has_named_kinds: true,
+            optional_kinds: Vec::new(),
             reports_leaders: true,
             spares: 0,
             has_maintenance: false,
@@ -167,6 +169,10 @@ impl Simulation {
                 lacks_minimums: cluster.now < self.minimums_met_at,
                 is_at_checkpoint: checkpoints.last().is_some_and(|began| cluster.now < *began + self.repair),
                 paused: checkpoints.iter().map(|began| self.repair.min(cluster.now - *began)).sum(),
+                has_witnesses: true,
+                unanswered_writes: cluster.flooded,
+                can_empty: true,
+                has_done_mix: true,
                 ..LoadState::default()
             }));
 
@@ -229,6 +235,7 @@ impl Simulation {
             }
             Command::Mix(mix) => cluster.has_only_writes = mix == LoadMix::OnlyWrites,
             Command::Maintain => cluster.is_maintained = true,
+            Command::Flood => cluster.flooded = 400,
             Command::Checkpoint => cluster.outcome.checkpoints.push(cluster.now),
             Command::Witness(_) | Command::Announce(_) => (),
         }
@@ -268,6 +275,7 @@ impl Simulation {
                     site: site.clone(),
                     node: node.clone(),
                     at,
+                    can_be_torn: site.call == DiskCall::Write && site.path == "log",
                 });
             }
         }

@@ -22,7 +22,8 @@
 //! that stays down after `start` has crashed if that agent has started it before; otherwise the command may be wrong.
 //!
 //! If another of its processes is missing for `deadline`, the result is `node-crashed` if growler started all nodes, and
-//! otherwise `environment`. [`super::supervised`] has the rules for a process that a supervisor restarts.
+//! otherwise `environment`. [`super::supervised`] has the rules for a process that a supervisor restarts, and
+//! [`super::skew`] those for an exit under clock skew.
 
 use std::time::Duration;
 
@@ -31,7 +32,7 @@ use growler_plan::ExitKind;
 
 use super::crash_causes::{self, Cause, Judgement};
 use super::supervised::End;
-use super::{Cover, Downtime, Excuse, Log, NodeVerdict};
+use super::{Cover, Downtime, Excuse, Log, NodeVerdict, skew};
 use crate::text::words::{counted, seconds};
 use crate::verdict::Crash;
 use crate::verdict::node_events::{
@@ -65,7 +66,9 @@ pub(super) fn judge<'a>(
     for node in log.setting.nodes.keys() {
         let on_node = log.interventions().filter(|one| one.node.as_ref().is_none_or(|target| target == node));
         let interventions: Vec<_> = on_node.collect();
-        let failures = log.events.iter().filter_map(|event| failure(event, node, &interventions, log));
+        let mut failures =
+            Vec::from_iter(log.events.iter().filter_map(|event| failure(event, node, &interventions, log)));
+        excuse_skew(node, &mut failures, log, excuses, verdict);
 
         let mut crash_times = Vec::new();
         let mut causes = Vec::new();
@@ -127,6 +130,34 @@ pub(super) fn judge<'a>(
 
     verdict.crashes.sort_unstable_by_key(|crash| crash.at_ns);
     downtimes
+}
+
+/// Removes the crashes that a clock skew may explain from a node's `failures`, and leaves the run undecided instead.
+fn excuse_skew(
+    node: &str,
+    failures: &mut Vec<Failure>,
+    log: &Log<'_>,
+    excuses: &mut Vec<Excuse>,
+    verdict: &mut NodeVerdict,
+) {
+    let is_explained =
+        |one: &Failure| matches!(one.judgement, Judgement::Crash(_)) && skew::explains(log, node, one.at);
+    let Some(at) = failures.iter().filter(|one| is_explained(one)).map(|one| one.at).min() else { return };
+    // The nemesis reports the same exit when it finds the node down, at any later time.
+    failures.retain(|one| {
+        let is_repetition = one.at >= at && matches!(one.judgement, Judgement::Crash(Cause::Reported(_)));
+        !is_explained(one) && !is_repetition
+    });
+
+    // Its peers may depend on it.
+    excuses.push(Excuse {
+        node: None,
+        period: Period { from: at, until: None },
+        reason: None,
+        covers: Cover::Outages,
+    });
+    verdict.service.unknown_restarts.push(format!("{node} {}", skew::doubt(at)));
+    verdict.exited_under_skew.get_or_insert_with(|| node.to_owned());
 }
 
 /// Classifies an event that is an exit, a failed start or an alarm of the node `name`. `None` for any other event.

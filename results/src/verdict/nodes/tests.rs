@@ -1,6 +1,7 @@
 //! Tests the verdict for each combination of controller, failure and fault, from node events alone. Times are in seconds.
 
 mod second_wait;
+mod skew;
 mod story;
 mod supervised;
 

@@ -125,7 +125,7 @@ struct Entry {
     surroundings: Option<Interval>,
     /// The faults and leaders at the time of the finding, in one line without a full stop.
     situation: String,
-    /// What the nodes' disks had lost, in sentences without a full stop.
+    /// What the nodes' disks had lost, and the keys that rule out such faults, in sentences without a full stop.
     undone: Vec<String>,
     /// The indexes of the operations in the proof.
     operations: Vec<u64>,
@@ -335,7 +335,12 @@ fn brief(contents: &Contents<'_>, finding: &Finding, situation: Option<&Situatio
         situation: situation.map(Situation::summary).unwrap_or_default(),
         undone: situation
             .iter()
-            .flat_map(|situation| situation.undone(contents))
+            .flat_map(|situation| {
+                situation
+                    .undone(contents)
+                    .into_iter()
+                    .chain(situation.keys_to_set(contents).into_iter().map(str::to_owned))
+            })
             .map(|text| sentence_case(&text))
             .collect(),
         operations: shown_proof(anomaly).to_vec(),

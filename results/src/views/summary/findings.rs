@@ -107,6 +107,7 @@ fn add_evidence(diagnostic: &mut Diagnostic, contents: &Contents<'_>, finding: &
         let times = situation.times().filter(|_| contents.has_times());
         diagnostic.notes.extend(times.map(|times| format!("times: {times}")));
         diagnostic.notes.extend(situation.undone(contents));
+        diagnostic.notes.extend(situation.keys_to_set(contents).into_iter().map(str::to_owned));
         diagnostic.follows_fault = situation.follows_fault();
     } else {
         diagnostic.notes.extend(situation.wait_clause());

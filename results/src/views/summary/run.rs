@@ -18,8 +18,11 @@ use crate::files::phase_kind::PhaseKind;
 use crate::files::recording::Recording;
 use crate::files::run::RunFolder;
 use crate::files::test_file::TestFile;
-use crate::text::words::{counted, duration};
+use crate::text::words::{clip, counted, duration};
 use crate::verdict::{Results, Verdict};
+
+/// The most characters of why a default fault was left out.
+const REASON_CHARS_MAX: usize = 160;
 
 impl Summary {
     /// The summary of a run that has just ended with these results. It does not read the history.
@@ -281,6 +284,9 @@ fn tested(contents: &Contents<'_>, test: &TestFile) -> String {
         if marks > 0 {
             text += &format!(", apart from {}", counted(marks, "marked event"));
         }
+    }
+    for (kind, why) in &test.left_out {
+        text += &format!("; without {kind} ({})", clip(why, REASON_CHARS_MAX));
     }
     text
 }

@@ -18,6 +18,9 @@ const LIFE: u32 = 300;
 /// One holder of the first lock in so many never releases it.
 const LOST: u32 = 20;
 
+/// The `via` of an acquisition of a lock that nobody else wants, and that is never released.
+const FOR_GOOD: &str = "for-good";
+
 pub(super) struct LeaseGenerator {
     rng: ChaCha8Rng,
     /// The locks in use, each with its attempts to acquire it.
@@ -81,9 +84,18 @@ impl Generator for LeaseGenerator {
         }
     }
 
+    fn next_write(&mut self, context: &Context) -> Next {
+        let fresh = if self.holds(context.client) { None } else { self.fresh_write() };
+        fresh.map_or_else(|| self.next(context), Next::Op)
+    }
+
+    fn fresh_write(&mut self) -> Option<Invocation> {
+        Some(invocation("acquire", Value::Null).on(self.fresh().0).by(FOR_GOOD))
+    }
+
     fn update(&mut self, event: &Event) {
         let (Some(key), Some(client)) = (&event.key, event.session()) else { return };
-        if matches!(event.via.as_deref(), Some(FOR_A_SECOND | EXPIRY)) {
+        if matches!(event.via.as_deref(), Some(FOR_A_SECOND | FOR_GOOD | EXPIRY)) {
             return;
         }
         let is_refused = event.error_name() == Some(CONDITION_FAILED);

@@ -14,7 +14,7 @@ use growler_checker::history::CausalContext;
 use crate::generator::prelude::*;
 use crate::generator::written_once::WrittenOnce;
 use crate::generator::{Checkpoints, Hops, KeyPool, SettledKeys, Through, eventual_read};
-use crate::workload::{Checkpoint, Disturbance};
+use crate::workload::{Checkpoint, Deletion, Disturbance};
 
 /// A mix of operations, in percent unless stated otherwise.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -200,6 +200,17 @@ impl Generator for EventualGenerator {
         let write = invocation("write", json!(self.written)).on(key.clone());
         let delete = (self.mix.deletes > 0).then(|| invocation("write", Value::Null).on(key.clone()));
         Some(Witness { write, delete, read: eventual_read(&key) })
+    }
+
+    fn deletion(&mut self) -> Option<Deletion> {
+        let read = Invocation { key: None, ..eventual_read(&Key::from("")) };
+        (self.mix.deletes > 0).then(|| Deletion { read, delete: invocation("write", Value::Null) })
+    }
+
+    fn retire_keys(&mut self) -> Vec<Key> {
+        let mut keys = self.keys.take_all();
+        keys.retain(|key| self.checkpoints.has_verified(key));
+        keys
     }
 
     fn finish(&mut self) {

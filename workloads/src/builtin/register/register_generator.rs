@@ -19,6 +19,7 @@ use rand::Rng;
 
 use crate::generator::prelude::*;
 use crate::generator::{KeyPool, KeyState};
+use crate::workload::Deletion;
 use growler_checker::history::CONDITION_FAILED;
 
 /// A value that is never written: a condition on it fails on every key. Written values start at 1.
@@ -153,6 +154,14 @@ impl Generator for RegisterGenerator {
         let key = self.keys.set_aside();
         let delete = Some(invocation("write", Value::Null).on(key.clone()));
         Some(Witness { write: self.chooser.write().on(key.clone()), delete, read: read().on(key) })
+    }
+
+    fn deletion(&mut self) -> Option<Deletion> {
+        Some(Deletion { read: read(), delete: invocation("write", Value::Null) })
+    }
+
+    fn retire_keys(&mut self) -> Vec<Key> {
+        self.keys.take_all()
     }
 
     fn finish(&mut self) {

@@ -104,13 +104,24 @@ struct Spread {
     regions: Regions,
 }
 
-impl Generator for Spread {
-    fn next(&mut self, context: &Context) -> Next {
-        let mut next = self.inner.next(context);
+impl Spread {
+    fn at_home(&self, mut next: Next, context: &Context) -> Next {
         if let Next::Op(op) = &mut next {
             op.node.get_or_insert(self.regions.home(context.client).1);
         }
         next
+    }
+}
+
+impl Generator for Spread {
+    fn next(&mut self, context: &Context) -> Next {
+        let next = self.inner.next(context);
+        self.at_home(next, context)
+    }
+
+    fn next_write(&mut self, context: &Context) -> Next {
+        let next = self.inner.next_write(context);
+        self.at_home(next, context)
     }
 
     fn update(&mut self, event: &Event) {

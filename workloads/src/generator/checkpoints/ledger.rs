@@ -143,6 +143,11 @@ impl Ledger {
         std::mem::take(&mut self.written)
     }
 
+    /// Whether the next checkpoint reads it.
+    pub(super) fn is_unread(&self, key: &Key) -> bool {
+        self.written.contains(key)
+    }
+
     pub(super) fn read_again(&mut self, keys: Vec<Key>) {
         self.written.extend(keys);
     }

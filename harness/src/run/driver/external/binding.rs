@@ -26,6 +26,7 @@ pub(super) trait Binding: Criteria {
     fn generator(&self, functions: &[String]) -> Box<dyn Generator>;
     fn services(&self) -> &'static [Service];
     fn probe(&self, service: Service, key: String) -> Call;
+    fn probe_deletion(&self, key: String) -> Option<Call>;
     fn call(&self, op: &Invocation) -> Option<Call>;
     fn completion(&self, op: &Invocation, reply: Reply) -> Completion;
 }
@@ -41,6 +42,10 @@ impl Binding for ExternalWorkload {
 
     fn probe(&self, service: Service, key: String) -> Call {
         Self::probe(self, service, key)
+    }
+
+    fn probe_deletion(&self, key: String) -> Option<Call> {
+        Self::probe_deletion(self, key)
     }
 
     fn call(&self, op: &Invocation) -> Option<Call> {
@@ -90,6 +95,10 @@ impl Binding for CustomWorkload {
     fn probe(&self, service: Service, key: String) -> Call {
         let f = if service == Service::Write { self.model.writes[0] } else { self.model.reads[0] };
         Call::custom(f, Some(key), self.model.model.argument(f, 1, 0))
+    }
+
+    fn probe_deletion(&self, _key: String) -> Option<Call> {
+        None
     }
 
     fn call(&self, op: &Invocation) -> Option<Call> {

@@ -115,6 +115,8 @@ impl Launcher {
 pub(super) struct Client {
     launcher: Arc<Launcher>,
     node: usize,
+    /// The timeout that it is told.
+    timeout: Duration,
     log: Arc<Log>,
     process: Option<Process>,
     linked: Option<LinkedConnection>,
@@ -135,6 +137,7 @@ impl Client {
         Self {
             launcher: Arc::clone(launcher),
             node,
+            timeout: launcher.timeout,
             log: Arc::new(Log::new(path)),
             process: None,
             linked: launcher.source.linked().map(|linked| {
@@ -156,6 +159,11 @@ impl Client {
         }
     }
 
+    /// Growler still waits as long for its responses as for any client's.
+    pub(super) fn with_timeout(self, timeout: Duration) -> Self {
+        Self { timeout, ..self }
+    }
+
     pub(super) fn is_running(&self) -> bool {
         self.process.is_some() || self.linked.is_some()
     }
@@ -170,8 +178,8 @@ impl Client {
             Ok(process) => process,
             Err(e) => return Err(self.failed(Trouble::NotRunning, format!("could not be run: {e}"))),
         };
-        let Launcher { workload, name, nodes, backends, timeout, patience, .. } = &*launcher;
-        let timeout_ms = u64::try_from(timeout.as_millis()).unwrap_or(u64::MAX).max(1);
+        let Launcher { workload, name, nodes, backends, patience, .. } = &*launcher;
+        let timeout_ms = u64::try_from(self.timeout.as_millis()).unwrap_or(u64::MAX).max(1);
         let listed: Vec<_> = nodes.iter().filter(|(node, _)| !backends.contains(node)).cloned().collect();
         let init = protocol::init(workload.name, name, &listed, &nodes[self.node], timeout_ms);
         let (trouble, what) = match process.exchange(&init, *patience).await {
@@ -228,7 +236,7 @@ impl Client {
                     // A new connection is a new session, like a new process.
                     self.session = self.launcher.sessions.fresh();
                 }
-                let reply = linked.call(call, self.launcher.timeout, self.launcher.patience).await;
+                let reply = linked.call(call, self.timeout, self.launcher.patience).await;
                 let reply = reply.map_err(|what| self.failed(Trouble::Bug, masked_output(&what)))?;
                 match reply {
                     Reply::Ok(value) => Reply::Ok(call.result(value).map_err(|why| {

@@ -107,10 +107,17 @@ async fn pause_once(store: &Arc<Store>, before: &[Event]) -> Vec<Value> {
         let (load, fake) = (Arc::clone(&load), fake(client as usize % 3));
         workers.spawn(async move { load.work(client, fake).await });
     }
-    let settings =
-        Settings { clients: CLIENTS, witnesses: 0, others: 0, readers: 0, notice: NOTICE, seed: 1 };
-    let bursts =
-        Bursts::start(&load, settings, before, &mut workers, |node| Ok(Box::new(fake(node)))).unwrap();
+    let settings = Settings {
+        clients: CLIENTS,
+        witnesses: 0,
+        flooders: 0,
+        others: 0,
+        readers: 0,
+        notice: NOTICE,
+        seed: 1,
+    };
+    let executor = |node| Ok(Box::new(fake(node)) as Box<dyn Executor>);
+    let bursts = Bursts::start(&load, settings, before, &mut workers, executor, executor).unwrap();
     let served = || load.counters.ok.load(Ordering::Relaxed);
 
     until(|| served() > 200).await;
