@@ -42,8 +42,9 @@ pub(crate) struct Stat {
     pub(crate) exited: bool,
     /// In the system's own unit. It tells the process from a later one with its id.
     pub(crate) started: u64,
-    /// The minor page faults of all its descendants that were reaped. Only Linux counts them.
-    pub(crate) reaped_faults: u64,
+    /// The minor page faults of all its descendants that were reaped. Only Linux counts them. None if it ignores SIGCHLD, so
+    /// that the kernel reaps its children without a count.
+    pub(crate) reaped_faults: Option<u64>,
 }
 
 /// The members of a process group, and all their descendants.

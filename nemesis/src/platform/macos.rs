@@ -69,7 +69,7 @@ impl Stat {
             group: Pid::from_raw(info.pbi_pgid.cast_signed()),
             exited: info.pbi_status == libc::SZOMB,
             started: info.pbi_start_tvsec * 1_000_000 + info.pbi_start_tvusec,
-            reaped_faults: 0,
+            reaped_faults: Some(0),
         })
     }
 }

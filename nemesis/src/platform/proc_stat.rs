@@ -25,7 +25,8 @@ pub struct ProcStat {
     /// The CPU time of the children that it has waited for.
     pub reaped_ticks: u64,
     /// The minor page faults of those children. Unlike their CPU time, it grows with even the shortest of them.
-    pub reaped_faults: u64,
+    /// None if it ignores SIGCHLD.
+    pub reaped_faults: Option<u64>,
     /// When it started, since boot.
     pub started_ticks: u64,
     /// A zombie's status, as `waitpid` will return it. It is 0 for a reader that may not trace the process.
@@ -47,7 +48,7 @@ impl ProcStat {
             terminal: stat.tty_nr.try_into().unwrap_or(0),
             own_ticks: stat.utime + stat.stime,
             reaped_ticks: (stat.cutime + stat.cstime).try_into().ok()?,
-            reaped_faults: stat.cminflt,
+            reaped_faults: (stat.sigignore & (1 << (nix::libc::SIGCHLD - 1)) == 0).then_some(stat.cminflt),
             started_ticks: stat.starttime,
             wait_status: stat.exit_code.unwrap_or(0),
         })

@@ -2,6 +2,7 @@
 //! can die and be restarted while the node's main process lives on.
 
 mod candidates;
+mod gap;
 
 use std::collections::BTreeSet;
 use std::os::unix::process::ExitStatusExt;
@@ -13,7 +14,8 @@ use nix::unistd::Pid;
 use procfs_core::net::{TcpNetEntry, TcpState};
 use serde::{Deserialize, Serialize};
 
-use self::candidates::{Candidates, latest_pid};
+use self::candidates::Candidates;
+use self::gap::latest_pid;
 use super::proc_net::{add_inodes, directory_of, is_connected_to, read_table};
 use super::{ExitWatch, Stat, all_processes, descendants_among};
 
@@ -193,7 +195,7 @@ impl ServerWatch {
         }
 
         let latest = latest_pid();
-        let found = self.search(main, latest);
+        let found = self.search(main);
         let is_due = |end: &ServerEnd| found.is_some() || is_urgent(end);
         let mut ends = Vec::new();
         if let State::Running(mut server) | State::Ended(mut server) = std::mem::take(&mut self.state) {
@@ -205,7 +207,11 @@ impl ServerWatch {
         let is_supervised = found.as_ref().is_none_or(|server| server.pid.as_raw().cast_unsigned() != main);
         let program = found.as_ref().map(|server| &server.program).or(self.program.as_ref());
         if let Some(program) = program.filter(|_| is_supervised) {
-            ends.extend(self.candidates.take_missed(program, is_due));
+            ends.extend(self.candidates.take_missed(
+                program,
+                found.as_ref().map(|server| server.pid),
+                is_due,
+            ));
         }
 
         if let Some(server) = found {
@@ -217,8 +223,8 @@ impl ServerWatch {
     }
 
     /// Follows the candidates, and searches for the server if one of them has ended or the last search is old.
-    fn search(&mut self, main: u32, latest_pid: Option<i32>) -> Option<Server> {
-        let ended = self.candidates.follow(main, latest_pid, self.program.as_deref());
+    fn search(&mut self, main: u32) -> Option<Server> {
+        let mut ended = self.candidates.follow(main, self.program.as_deref());
         if ended.is_empty() && self.searched.is_some_and(|time| time.elapsed() < Self::INTERVAL) {
             return None;
         }
@@ -227,6 +233,10 @@ impl ServerWatch {
         let listener = find_listener(main, self.port, &sockets, self.candidates.pids());
         let found = listener.and_then(|pid| Server::open(Pid::from_raw(pid.cast_signed())));
         self.searched = Some(Instant::now());
+        if found.is_some() {
+            // It may have been born since that look, after another that has already ended.
+            ended.extend(self.candidates.follow(main, self.program.as_deref()));
+        }
         self.candidates.sift(ended, &sockets, self.port, found.as_ref());
         found
     }

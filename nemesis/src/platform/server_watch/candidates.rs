@@ -9,8 +9,8 @@
 //! | a candidate with the server's program | its end counts | a crash counts. A failure is *brief*: a supervisor may retry a start |
 //! | one that was born and reaped between two looks | its end is brief | brief after a server's end, and nothing in the node's start |
 //!
-//! A process that no look saw leaves two traces: an id that is no longer in use, and page faults in a counter of the process that
-//! reaped it. It leaves them however briefly it lived, but so does a harmless one.
+//! A process that no look saw leaves page faults in a counter of the process that reaped it. After a server's end, it also leaves
+//! an id that is no longer in use: see [`Gap`].
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fs;
@@ -19,8 +19,8 @@ use std::time::Instant;
 
 use nix::unistd::Pid;
 use procfs_core::net::{TcpNetEntry, TcpState};
-use procfs_core::{FromRead, LoadAverage};
 
+use super::gap::{Gap, latest_pid};
 use super::{EndCause, Server, ServerEnd, program_of};
 use crate::platform::Stat;
 use crate::platform::proc_net::is_closed;
@@ -49,7 +49,7 @@ enum Suspect {
     Seen(Server),
     /// It failed, perhaps before it listened.
     Failed(Server),
-    /// No look saw it. It was missed at this time.
+    /// No look saw it, in the node's start. It was missed at this time.
     Unseen(Instant),
 }
 
@@ -73,8 +73,8 @@ pub(super) struct Candidates {
     /// The remote addresses of the port's connections at the last two searches. Only the older ones are surely not a live
     /// candidate's, since a server that is ending escapes a search, while its connections do not.
     clients: Option<[BTreeSet<SocketAddr>; 2]>,
-    /// The [`latest_pid`] at the last look. None until the node has had a server.
-    latest_pid: Option<i32>,
+    /// None while the node starts.
+    gap: Option<Gap>,
     /// How many threads the last look had to ask for their children.
     pub(super) threads: usize,
 }
@@ -82,15 +82,17 @@ pub(super) struct Candidates {
 impl Candidates {
     /// Those that follow a server, which was still alive after `latest_pid` had been given out.
     pub(super) fn after(latest_pid: Option<i32>) -> Self {
-        Self { latest_pid, ..Self::default() }
+        Self { gap: latest_pid.map(Gap::after), ..Self::default() }
     }
 
     /// Opens the new descendants of `main`. Returns the processes that have ended, except for workers and those that did not
-    /// run the server's `program`. `latest_pid` was read just before.
-    pub(super) fn follow(&mut self, main: u32, latest_pid: Option<i32>, program: Option<&str>) -> Vec<Ended> {
+    /// run the server's `program`.
+    pub(super) fn follow(&mut self, main: u32, program: Option<&str>) -> Vec<Ended> {
+        let latest = latest_pid();
         let mut seen = self.pids();
-        let mut ended: Vec<_> = self.live.extract_if(.., |candidate| !candidate.process.is_alive()).collect();
-        ended.retain(|one| !one.is_worker && program.is_none_or(|program| one.process.program == program));
+        let gone = self.live.extract_if(.., |candidate| !candidate.process.is_alive());
+        let (mut ended, others): (Vec<_>, Vec<_>) = gone
+            .partition(|one| !one.is_worker && program.is_none_or(|program| one.process.program == program));
         ended.iter_mut().for_each(|one| one.process.ended = Some(Instant::now()));
         let survivors = self.pids();
         let as_ended = |process| Ended { process, survivors: survivors.clone() };
@@ -102,21 +104,36 @@ impl Candidates {
         let main = Pid::from_raw(main.cast_signed());
         let has_zombie = self.open_descendants(main);
         seen.extend(self.pids());
-        let may_be_unseen = match self.latest_pid.zip(latest_pid) {
-            Some((before, now)) => has_unseen_end(before, now, &seen),
-            None => may_be_unseen,
-        };
-        self.latest_pid = self.latest_pid.and(latest_pid);
+        let is_gone = |pid| !seen.contains(&pid) && Stat::read(pid).is_none_or(|stat| stat.exited);
+        let unseen = self.gap.as_mut().zip(latest).and_then(|(gap, latest)| gap.advance(latest, is_gone));
 
         // The counters are read last, so that they include every process that was found to be gone.
-        let stats = self.pids().into_iter().chain([main]).filter_map(Stat::read);
-        let before =
-            std::mem::replace(&mut self.reaped, stats.map(|one| (one.pid, one.reaped_faults)).collect());
-        let has_reaped = self.reaped.iter().any(|(pid, faults)| before.get(pid).unwrap_or(&0) < faults);
-        if may_be_unseen && (has_reaped || has_zombie) {
-            ended.push(as_ended(None));
+        let has_reaped = self.has_reaped(main, latest) || has_zombie;
+        let Some(gap) = &mut self.gap else {
+            ended.extend((may_be_unseen && has_reaped).then(|| as_ended(None)));
+            return ended;
+        };
+        // A wrapper or a fresh fork may have become the server since the last look.
+        let failed = others.into_iter().filter_map(|mut one| {
+            (one.process.end().cause != EndCause::Exit && gap.has(one.process.pid)).then_some(one.process.pid)
+        });
+        for pid in Vec::from_iter(failed.chain(unseen.filter(|_| has_reaped))) {
+            gap.doubt(pid, Instant::now());
         }
         ended
+    }
+
+    /// Whether a process of the node may have reaped one since the last look. This look covers the ids up to `latest`.
+    fn has_reaped(&mut self, main: Pid, latest: Option<i32>) -> bool {
+        let stats = Vec::from_iter(self.pids().into_iter().chain([main]).filter_map(Stat::read));
+        let has_reaped = stats.iter().any(|stat| {
+            stat.reaped_faults.is_none_or(|faults| self.reaped.get(&stat.pid).unwrap_or(&0) < &faults)
+        });
+        // The counters may include a process with a later id, which only the next look finds gone.
+        if self.gap.is_none() || latest_pid() == latest {
+            self.reaped = stats.iter().filter_map(|stat| Some((stat.pid, stat.reaped_faults?))).collect();
+        }
+        has_reaped
     }
 
     /// Returns whether one of them had ended already.
@@ -180,7 +197,7 @@ impl Candidates {
                 continue;
             }
             self.suspects.extend(match process.map(|mut process| (process.end().cause, process)) {
-                None => (has_served || self.latest_pid.is_some()).then(|| Suspect::Unseen(Instant::now())),
+                None => has_served.then(|| Suspect::Unseen(Instant::now())),
                 Some((EndCause::Crash(_), process)) => Some(Suspect::Seen(process)),
                 Some((EndCause::Failure(_), process)) if !has_served => Some(Suspect::Failed(process)),
                 Some((_, process)) => has_served.then_some(Suspect::Seen(process)),
@@ -189,10 +206,11 @@ impl Candidates {
         self.suspects.drain(..self.suspects.len().saturating_sub(SUSPECTS_KEPT));
     }
 
-    /// Takes the ended processes that were the server, and whose end `is_due` accepts.
+    /// Takes the ended processes that were the server, and whose end `is_due` accepts. `found` is the server that now listens.
     pub(super) fn take_missed(
         &mut self,
         program: &str,
+        found: Option<Pid>,
         is_due: impl Fn(&ServerEnd) -> bool,
     ) -> Vec<ServerEnd> {
         let mut ends = Vec::new();
@@ -202,19 +220,13 @@ impl Candidates {
             ends.extend(end);
             is_kept
         });
+
+        let brief = |missed| Suspect::Unseen(missed).end(program);
+        if let Some(gap) = self.gap.as_mut().filter(|_| is_due(&brief(Instant::now()))) {
+            ends.extend(gap.take_doubts(found).into_iter().map(brief));
+        }
         ends
     }
-}
-
-/// The id that the kernel gave out last, to a process or a thread. It gives them out in ascending order, until they wrap around.
-pub(super) fn latest_pid() -> Option<i32> {
-    LoadAverage::from_file("/proc/loadavg").ok()?.latest_pid.try_into().ok()
-}
-
-/// Whether anything on this machine was born between two values of [`latest_pid`], has ended, and is not among the `seen`.
-pub(super) fn has_unseen_end(before: i32, now: i32, seen: &[Pid]) -> bool {
-    let mut unseen = (before + 1..=now).map(Pid::from_raw).filter(|pid| !seen.contains(pid));
-    now < before || unseen.any(|pid| Stat::read(pid).is_none_or(|stat| stat.exited))
 }
 
 /// Much cheaper than a list of all processes. The lists are empty if the kernel was built without these files.

@@ -164,27 +164,26 @@ fn a_server_that_no_look_saw_counts_after_the_end_of_another() {
 
         // The first end is that of the first server, whose status an older kernel does not tell.
         let (_, causes) = node.find_new_server(LISTEN);
-        assert_eq!(causes[1..], [EndCause::Brief], "{keeps_zombies}, {is_end_noticed}");
+        let has_only_brief = causes.len() > 1 && causes[1..].iter().all(|cause| *cause == EndCause::Brief);
+        assert!(has_only_brief, "{keeps_zombies}, {is_end_noticed}: {causes:?}");
     }
 }
 
+/// A look sees a wrapper, which then becomes a server and fails before the next look.
 #[test]
 #[cfg(target_os = "linux")]
-fn only_an_id_that_is_neither_seen_nor_in_use_shows_an_unseen_end() {
-    let mut child = Command::new("true").spawn().unwrap();
-    child.wait().unwrap();
-    let [ended, own] = [child.id(), std::process::id()].map(u32::cast_signed);
-
-    for (before, now, seen, is_shown) in [
-        (ended - 1, ended, None, true),
-        (ended - 1, ended, Some(ended), false),
-        (ended, ended, None, false),
-        (own - 1, own, None, false),
-        (own, own - 1, None, true),
-    ] {
-        let seen = Vec::from_iter(seen.map(Pid::from_raw));
-        assert_eq!(candidates::has_unseen_end(before, now, &seen), is_shown, "{before} to {now}");
+fn a_process_that_was_seen_under_another_name_counts_if_it_fails() {
+    let mut node = Supervised::start(true);
+    let (first, _) = node.find_new_server(LISTEN);
+    node.finish(first, "");
+    let wrapper = node.start_server();
+    node.send("open('/proc/self/comm', 'w').write('wrapper'); os.read(0, 1); os._exit(3)");
+    while program_of(wrapper).unwrap() != "wrapper" {
+        std::thread::sleep(ServerWatch::TICK);
     }
+    assert_eq!(node.poll(), []);
+    node.finish(wrapper, "");
+    assert!(node.find_new_server(LISTEN).1.contains(&EndCause::Brief));
 }
 
 #[test]
