@@ -249,7 +249,8 @@ pub struct Terms {
 pub const EVENTUAL: &[&str] = &["eventual", "sessions", "causal"];
 
 /// Whether a promise includes convergence or real-time order. Without either, even the last read may show any old state.
-pub(crate) fn constrains_final_state(model: &str, promise: &str) -> bool {
+#[must_use]
+pub fn constrains_final_state(model: &str, promise: &str) -> bool {
     let is_replicated = descriptor_of(model).replicated.is_some();
     match transactions::find(promise) {
         Some(level) if !is_replicated => matches!(level.within, Within::Items | Within::RealTime),

@@ -153,28 +153,21 @@ pub(crate) fn prepare_process() {
     let _ = rustls::crypto::ring::default_provider().install_default();
 }
 
-/// Checks that the faults can be planned and that the machine has enough file descriptors and memory. With a cluster file, it
-/// then enters the Linux namespaces that the faults need, so no thread may have started.
+/// Checks that the faults can be planned and that the machine has enough file descriptors and memory. It may fork, so no thread
+/// or child may have started.
 pub(crate) fn prepare(spec: &mut TestSpec) -> Result<Fallback, CommandError> {
     let plan = check(spec)?;
     descriptors::check(spec, &plan).environment()?;
     faults::check_memory(spec, &plan).environment()?;
 
-    let mechanisms = |spec: &TestSpec| {
-        spec.target.cluster().map(|file| file.mechanisms_for(&spec.faults.kinds)).unwrap_or_default()
-    };
-    let mut fallback =
-        Fallback::prepare(spec.has_optional_disks(), &mechanisms(spec)).unwrap_or_else(|why| {
-            spec.leave_out(Mechanism::Disks, &why);
-            Fallback::default()
-        });
-    enter_namespaces(&mechanisms(spec)).inspect_err(|e| fallback.take(&format!("{e:#}"))).environment()?;
-    Ok(fallback)
+    let fallback = Fallback::prepare(spec.has_optional_disks(), &spec.mechanisms());
+    Ok(fallback.inspect_err(|why| spec.leave_out(Mechanism::Disks, why)).unwrap_or_default())
 }
 
 /// Runs one test. Returns an error only if the run could not begin: later failures are part of its verdict.
 pub(crate) fn run_test(mut spec: TestSpec) -> Result<Finished, CommandError> {
     let mut fallback = prepare(&mut spec)?;
+    enter_namespaces(&spec.mechanisms()).inspect_err(|e| fallback.take(&format!("{e:#}"))).environment()?;
     let panics = crate::panics::Panics::current();
     let mut runtime = tokio::runtime::Builder::new_multi_thread();
     let runtime = runtime

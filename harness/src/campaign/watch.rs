@@ -41,6 +41,7 @@ use crate::error::{Blame, CommandError};
 use crate::interrupt::Interrupt;
 use crate::run::{Session, check_window, hourly_outlook, prepare};
 use crate::spec::TestOptions;
+use crate::target::enter_namespaces;
 use crate::terminal::{print_lines, say, warn};
 
 /// A window that the environment has cut short is followed by a pause, of at most its length.
@@ -60,25 +61,38 @@ pub(crate) fn watch(options: WatchOptions, test: TestOptions) -> Result<Verdict,
         print_lines(crate::run::watch_permissions(spec));
         return Ok(Verdict::Pass);
     }
-    let metrics = Metrics::new();
-    let alarms = Alarms::new(&options.alarms, &metrics).usage()?;
     if options.alarms.test_alarm {
+        let alarms = Alarms::new(&options.alarms, &Metrics::new()).usage()?;
         return Ok(if alarms.test() { Verdict::Pass } else { Verdict::Environment });
     }
+
+    let mut fallback = prepare(&mut settings.spec)?;
+    let mut start_error = None;
+    let verdict = watch_in_namespaces(&settings, &mut start_error);
+    start_error.iter().for_each(|error| fallback.take(error));
+    verdict
+}
+
+/// If the system does not start, `start_error` gets the reason, and the metrics' port is free again.
+fn watch_in_namespaces(
+    settings: &Settings,
+    start_error: &mut Option<String>,
+) -> Result<Verdict, CommandError> {
+    let Settings { options, spec, .. } = settings;
+    let metrics = Metrics::new();
+    let alarms = Alarms::new(&options.alarms, &metrics).usage()?;
     // Before growler enters its namespaces.
     let listener = options.metrics.bind().environment()?;
-    let mut fallback = prepare(&mut settings.spec)?;
+    enter_namespaces(&spec.mechanisms())
+        .inspect_err(|e| *start_error = Some(format!("{e:#}")))
+        .environment()?;
     let _heartbeat = Heartbeat::start().environment()?;
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build().environment()?;
     let reporter = Arc::new(Reporter::new(metrics, alarms));
-    let mut start_error = None;
-    let verdict = runtime.block_on(async {
-        listener.map(|listener| listener.serve(&reporter.metrics)).transpose().environment()?;
-        run(&settings, &reporter, &mut start_error).await
-    });
+    let serve_metrics = || listener.map_or(Ok(()), |listener| listener.serve(&reporter.metrics));
+    let verdict = runtime.block_on(run(settings, &reporter, serve_metrics, start_error));
     reporter.alarms.finish();
     runtime.shutdown_background();
-    start_error.iter().for_each(|error| fallback.take(error));
     verdict
 }
 
@@ -100,10 +114,11 @@ fn outlook(settings: &Settings) -> Vec<String> {
     lines
 }
 
-/// If the system does not start, `start_error` gets the reason.
+/// Calls `once_started` when the system has started. Otherwise `start_error` gets the reason.
 async fn run(
     settings: &Settings,
     reporter: &Arc<Reporter>,
+    once_started: impl FnOnce() -> anyhow::Result<()>,
     start_error: &mut Option<String>,
 ) -> Result<Verdict, CommandError> {
     let Settings { options, spec, .. } = settings;
@@ -122,8 +137,12 @@ async fn run(
     let verdicts = Verdicts::new(settings, Arc::clone(reporter), interrupt.clone());
     let checks = tokio::spawn(verdicts.check_all(queued));
     let beside = async { tokio::join!(session.follow_health(), reporter.keep_time(options.untested_after)) };
+    let testing = async {
+        once_started().environment()?;
+        windows(settings, &session, reporter, &interrupt, queue).await
+    };
     let ended = tokio::select! {
-        ended = windows(settings, &session, reporter, &interrupt, queue) => ended,
+        ended = testing => ended,
         _ = beside => Ok(()),
     };
     let (tables, troubles) = session.end().await;

@@ -182,7 +182,7 @@ pub(crate) struct TestOptions {
     #[arg(help_heading = LOAD)]
     pub(crate) time: Option<Duration>,
 
-    /// The longest load without --time. An audit gives it to its runs.
+    /// The longest load without --time. Audits and replays give it to their runs, which then go on after a violation.
     #[arg(long, value_parser = duration, value_name = "TIME", hide = true)]
     pub(crate) longest_load: Option<Duration>,
 

@@ -139,7 +139,7 @@ fn a_wrong_variable_or_pattern_is_a_usage_error() {
         ("", "[vars]\na-b = 1", "cannot be called `a-b`"),
         ("", "[vars]\na = [1]", "c.toml:4: a variable's default"),
         ("", "after-start = '{{ vars.b }}'\n[vars]\na = 1", "[vars] has: a"),
-        ("", "corrupt-files = ['wal/*']", "c.toml:3: `corrupt-files` needs `disks = true`"),
+        ("", "disks = false\ncorrupt-files = ['wal/*']", "c.toml:4: `corrupt-files` needs `disks = true`"),
         ("", "disks = true\ncorrupt-files = ['/wal']", "relative to the data directory"),
         ("{{ node }}", "[vars]\na = 1", "c.toml:2: client"),
     ] {

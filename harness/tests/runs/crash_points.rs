@@ -33,7 +33,8 @@ fn journal_test(directory: &Path, mode: &str, plan: Option<Value>) -> TestRun {
     let Some(plan) = plan else { return test };
     let file = directory.join("plan.json");
     std::fs::write(&file, plan.to_string()).unwrap();
-    test.option("--plan", file).without("--time")
+    // With a limit, the run goes on after a violation.
+    test.option("--plan", file).without("--time").options("--longest-load 300s")
 }
 
 fn at(moment: &str, call: &str, path: &str) -> Value {

@@ -133,7 +133,8 @@ fn nothing_survives_a_killed_growler() {
 #[test]
 fn a_fault_without_its_setting_names_the_setting() {
     let directory = tempfile::tempdir().unwrap();
-    let file = example("growler.toml", directory.path(), &[]);
+    let changes = [("failover =", "clocks = false\ndisks = false\nfailover =")];
+    let file = example("growler.toml", directory.path(), &changes);
     for (fault, setting) in
         [("clock", "clocks = true"), ("disk-full", "disks = true"), ("packet", "namespaces")]
     {

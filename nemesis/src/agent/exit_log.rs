@@ -188,13 +188,10 @@ impl ExitLog {
         self.exits.iter().copied().filter(move |exit| exit.last_seen < end)
     }
 
-    /// The exits before `end` that their agent has outlived.
-    pub(super) fn confirmed_before(&self, end: Instant) -> Vec<RemoteExit> {
-        self.exits
-            .iter()
-            .copied()
-            .filter(|exit| exit.noticed < end && !exit.is_pending(self.last_status))
-            .collect()
+    /// The exits before `end` that their agent has outlived, and the ends of servers.
+    pub(super) fn preview(&self, end: Instant) -> (Vec<RemoteExit>, Vec<(Instant, ServerEnd)>) {
+        let exits = self.exits.iter().filter(|exit| exit.noticed < end && !exit.is_pending(self.last_status));
+        (exits.copied().collect(), self.server_ends.clone())
     }
 
     /// Takes the exits before `end`. If the node is still down, the next call returns the last one again.

@@ -162,8 +162,7 @@ impl RemoteNode {
     /// The exits before `end` that are certain already, and the ends of its supervised servers. Nothing is taken.
     #[must_use]
     pub fn preview(&self, end: Instant) -> (Vec<RemoteExit>, Vec<(Instant, ServerEnd)>) {
-        let exits = self.shared.exits.lock();
-        (exits.confirmed_before(end), exits.server_ends.clone())
+        self.shared.exits.lock().preview(end)
     }
 
     /// Gives its manager until `deadline` after `end` to replace the processes that were missing then.

@@ -9,7 +9,7 @@ use growler_plan::NodeName;
 use serde_json::json;
 
 use super::settings::ScenarioSettings;
-use super::step::Until::{Failover, Read, Writes};
+use super::step::Until::{Failover, Serving, Writes};
 use super::step::{Nodes, OFFSET_NS, Role, SKEW_NS, Scenario, Step};
 use crate::fault::registry::kinds::{CLOCK, DELAY, KILL, PARTITION, PAUSE, POWER_LOSS};
 
@@ -146,7 +146,11 @@ impl Background {
         let fault = Step { inject: self.kind().map(str::to_owned), nodes, ..Step::default() };
         match self {
             Self::Nothing => return,
-            Self::Maintenance => steps[first].maintain = true,
+            // The disruption interrupts one run of the commands, and the nodes that are left get another.
+            Self::Maintenance => {
+                steps[first].maintain = true;
+                steps.insert(first, Step::default().maintaining(true).hold(MOMENT / 4));
+            }
             // The other nodes must have seen the node's timestamps, and its messages must be under way.
             Self::ClockAhead => {
                 steps.insert(first, fault.with(json!({ OFFSET_NS: SKEW_NS })).hold(LEAD_TIME))
@@ -169,6 +173,13 @@ impl Background {
     }
 }
 
+/// Whether the first disruption among steps that have run hit the nodes of their background. The background may have moved the leader.
+pub(super) fn has_met_background(steps: &[Step]) -> bool {
+    let Some(first) = steps.iter().position(|step| disruption_of(step).is_some()) else { return false };
+    let mut backgrounds = steps[..first].iter().filter(|step| step.inject.is_some());
+    backgrounds.all(|background| steps[first].targets.iter().all(|node| background.targets.contains(node)))
+}
+
 fn disruption_of(step: &Step) -> Option<Disruption> {
     Disruption::of(step.inject.as_ref()?)
 }
@@ -186,7 +197,7 @@ fn end_disruptions(steps: &mut Vec<Step>) {
         has_restart |= disruption.is_crash() && injected > healed;
     }
     if has_restart {
-        steps.extend([Step::default().hold(LEAD_TIME), Step::wait(Read)]);
+        steps.push(Step::wait(Serving).hold(LEAD_TIME));
     }
 }
 

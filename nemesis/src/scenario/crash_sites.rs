@@ -48,6 +48,8 @@ struct Record {
     /// The activities during which it is expected. A crash that waits for it in vain removes one, until its next such use.
     activities: BTreeSet<Activity>,
     rhythms: BTreeMap<NodeName, Rhythm>,
+    /// Its uses under the load alone, by any node.
+    in_service: Rhythm,
     strikes: u32,
     misses: u32,
 }
@@ -61,7 +63,10 @@ impl Record {
 
     /// Under the load alone, only a call that recurs is expected. Any other may be a late one of an election or a catch-up.
     fn is_expected(&self, activity: Activity) -> bool {
-        let recurs = || self.rhythms.values().any(|rhythm| rhythm.period().is_some());
+        let recurs = || {
+            self.in_service.period().is_some()
+                && self.rhythms.values().any(|rhythm| rhythm.period().is_some())
+        };
         self.activities.contains(&activity) && (activity != Activity::Service || recurs())
     }
 }
@@ -85,6 +90,9 @@ impl CrashSites {
         record.activities.insert(activity);
         if activity != Activity::FirstStart {
             record.rhythms.entry(node.clone()).or_default().note(at);
+        }
+        if activity == Activity::Service {
+            record.in_service.note(at);
         }
 
         if activity == Activity::LongCatchUp && self.long_catch_up.iter().all(|(known, _)| known != site) {

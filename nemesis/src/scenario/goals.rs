@@ -26,7 +26,7 @@ use super::omission::{Obstacle, Omission};
 use super::settings::ScenarioSettings;
 use super::step::{Scenario, ScenarioOutcome};
 use crate::fault::properties::Property;
-use crate::planner::Episodes;
+use crate::planner::{Episodes, PlanRequest};
 
 /// A goal is given up after so many failures in a row.
 const FAILURES_MAX: u32 = 3;
@@ -67,6 +67,7 @@ pub(super) struct Goals {
 struct TimeSpent {
     total: Duration,
     on_sites: Duration,
+    on_pairs: Duration,
     /// The whole length of the long lag.
     on_lag: Duration,
     /// A scenario counts for each kind of fault that it injected.
@@ -117,13 +118,18 @@ impl Goal {
     }
 }
 
+/// What random faults are drawn from. Which changes of membership are possible depends on the earlier ones, so they are left out.
+fn random_request(settings: &ScenarioSettings) -> PlanRequest {
+    let mut request = settings.request.clone();
+    request.kinds.retain(|kind| !Property::UsesSpares.holds_for(kind));
+    request
+}
+
 impl Goals {
     pub(super) fn new(settings: &ScenarioSettings) -> Self {
         let script =
             settings.script.as_ref().map(|script| script.iter().map(Scenario::without_results).collect());
-        let mut request = settings.request.clone();
-        // Which changes of membership are possible depends on the earlier ones.
-        request.kinds.retain(|kind| !Property::UsesSpares.holds_for(kind));
+        let request = random_request(settings);
 
         let aims = match &settings.script {
             Some(script) => Aim::of_script(script),
@@ -164,8 +170,9 @@ impl Goals {
         self.all.iter().any(|goal| goal.aim.kind() == Some(kind) && goal.reached == 0 && goal.is_given_up())
     }
 
-    /// Forgets the pairs that the settings no longer allow.
-    pub(super) fn drop_impossible_pairs(&mut self, settings: &ScenarioSettings) {
+    /// Forgets the pairs and the random faults that the settings no longer allow.
+    pub(super) fn narrow_to(&mut self, settings: &ScenarioSettings) {
+        self.episodes = Episodes::new(&random_request(settings));
         let possible =
             Vec::from_iter(Combination::possible(settings).into_iter().flat_map(Combination::pairs));
         self.all.retain(|goal| !matches!(goal.aim, Aim::Pair(pair) if !possible.contains(&pair)));
@@ -296,6 +303,9 @@ impl Goals {
         self.spent.total += lasted;
         if self.current().and_then(Aim::activity).is_some() {
             self.spent.on_sites += lasted;
+        }
+        if matches!(self.current(), Some(Aim::Pair(_))) {
+            self.spent.on_pairs += lasted;
         }
         if self.current() == Some(&Aim::LongLag) {
             self.spent.on_lag = Duration::from_nanos(ended - began);

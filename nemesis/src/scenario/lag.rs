@@ -32,6 +32,8 @@ pub(super) const CRASHES_AFTER_LONG_LAG: DrawnScenario = DrawnScenario {
 /// The time for the scenario that is under way when a lag becomes due, and for the catch-up.
 const LAG_MARGIN: Duration = Duration::from_secs(15);
 
+const QUICK_LAG: Duration = Duration::from_secs(45);
+
 /// Both of them.
 pub const LAG_SCENARIOS: &[DrawnScenario] = &[LONG_LAG, CRASHES_AFTER_LONG_LAG];
 
@@ -41,10 +43,20 @@ impl ScenarioSettings {
         self.limit() / 3
     }
 
-    /// Whether only the time of so many lags of this length is left. A short run needs that time for its other goals.
-    pub(super) fn is_lag_due(&self, now: Duration, lags: u32, length: Duration) -> bool {
-        let end = Duration::from_nanos(self.request.window[1]);
-        self.is_long() && now + lags * (length + LAG_MARGIN) >= end
+    /// The time to keep for the first long lag, and perhaps for its repetition. A slow load would leave too little for the other
+    /// goals, so only a quick lag is sure to be repeated.
+    pub(super) fn time_of_lags(&self, is_repeated: bool) -> Duration {
+        let repetition = self.longest_lag().min(QUICK_LAG) + LAG_MARGIN;
+        self.longest_lag() + if is_repeated { repetition } else { Duration::ZERO }
+    }
+
+    /// Whether only the time of lags of this length is left. A short run needs that time for its other goals.
+    pub(super) fn is_lag_due(&self, now: Duration, length: Duration) -> bool {
+        self.is_long() && self.time_left(now) <= length + LAG_MARGIN
+    }
+
+    pub(super) fn time_left(&self, now: Duration) -> Duration {
+        Duration::from_nanos(self.request.window[1]).saturating_sub(now)
     }
 
     /// Why the run has no long lag, if it has none.

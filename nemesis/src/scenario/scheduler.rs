@@ -328,7 +328,11 @@ impl Scheduler {
         }
         let settings = &self.known.settings;
         let is_short = !settings.is_long() && settings.script.is_none();
-        let has_time = self.has_time(now) && !(is_short && self.in_searches * SEARCH_PART > settings.limit());
+        // The first search must end, since it shows whether there is a leader.
+        let has_searched_enough = is_short
+            && self.known.leadership.topology().is_some()
+            && self.in_searches * SEARCH_PART > settings.limit();
+        let has_time = self.has_time(now) && !has_searched_enough;
         let is_scripted = self.known.settings.script.is_some();
         let (roles, guess) =
             self.known.leadership.cast(&self.known.view, has_time, is_scripted, &mut self.rng);
@@ -379,7 +383,7 @@ impl Scheduler {
         let void = Vec::from_iter(settings.optional_kinds.extract_if(.., |kind| self.goals.is_void(kind)));
         if !void.is_empty() {
             settings.request.kinds.retain(|kind| !void.contains(kind));
-            self.goals.drop_impossible_pairs(settings);
+            self.goals.narrow_to(settings);
         }
     }
 

@@ -54,7 +54,16 @@ fn a_run_ends_after_two_rounds_and_a_seed_repeats_it() {
     let run = |seed| Simulation::new(3, seed).with_kinds("partition,kill,pause,clock").run();
     let outcome = run(1);
     for built_in in SCENARIOS {
-        assert_eq!(outcome.completed(built_in.name).count(), 2, "{}", built_in.name);
+        // One that only names a combination comes again among those.
+        let is_combination = ["isolate", "rewind-isolated", "kill", "pause"]
+            .map(|start| format!("{start}-leader"))
+            .contains(&built_in.name.to_owned());
+        assert_eq!(
+            outcome.goal(built_in.name).reached,
+            if is_combination { 1 } else { 2 },
+            "{}",
+            built_in.name
+        );
     }
     assert!(
         outcome.omissions.iter().all(|one| one.obstacle == Obstacle::Kind("delay")),
@@ -106,7 +115,7 @@ fn assert_finds_leaders(mut simulation: Simulation) {
         let hits = outcome
             .completed(name)
             .filter(|run| *outcome.leader_at(run.actual.unwrap()[0]) == run.steps[0].targets[0]);
-        assert!(hits.count() >= 2, "{name}");
+        assert!(hits.count() >= outcome.goal(name).needed as usize, "{name}");
     }
 }
 
@@ -136,7 +145,7 @@ fn without_a_failover_in_a_minute_only_the_rest_runs() {
     assert_eq!((outcome.after_opening()[0].outcome, outcome.longest_fault().as_secs()), (Some(Deadline), 60));
     assert_eq!(outcome.obstacle("kill-leader"), Some(&Obstacle::NoFailover));
     assert!(outcome.completed("full-restart").count() >= 2);
-    assert!(outcome.count("pause") > 0 && outcome.end < 170 * SECOND, "{:?}", outcome.end);
+    assert!(outcome.count("pause") > 0 && outcome.end < 220 * SECOND, "{:?}", outcome.end);
 }
 
 #[test]

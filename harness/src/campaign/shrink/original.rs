@@ -28,7 +28,7 @@ use serde_json::Value;
 use super::candidate::{Candidate, select};
 use super::rate::FailureRate;
 use crate::error::{Blame, CommandError};
-use crate::spec::{Arguments, TestSpec, WRONG_UNIT_NS, What};
+use crate::spec::{Arguments, LONGEST, TestSpec, WRONG_UNIT_NS, What};
 use crate::terminal::{say, warn};
 
 /// Scenarios that took longer might not fit in a run without `--time`.
@@ -215,6 +215,10 @@ impl Original {
             arguments.remove("time");
         } else if candidate.time != first.time {
             arguments.set("time", &format!("{:?}", candidate.time));
+        }
+        // Without a limit, the run would end at its first violation, which may be another anomaly.
+        if !arguments.has("time") && !arguments.has("longest-load") {
+            arguments.set("longest-load", &format!("{LONGEST:?}"));
         }
         if candidate.clients != first.clients {
             arguments.set("concurrency", &candidate.clients);

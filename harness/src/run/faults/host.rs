@@ -6,6 +6,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use growler_checker::promise::constrains_final_state;
 use growler_nemesis::run::scenarios::ScenarioHost;
 use growler_nemesis::scenario::messages::{
     LoadMix, LoadState, Observation, ScenarioProgress, Served, WitnessOrder,
@@ -21,12 +22,12 @@ use super::ClusterFit;
 use super::maintenance::MaintenanceControl;
 use crate::clock::{RunClock, nanoseconds};
 use crate::run::Run;
-use crate::run::driver::Driver;
 use crate::run::load::Load;
 use crate::run::load::burst::Bursts;
 use crate::run::progress::Progress;
 use crate::run::recording::node_log::NodeLog;
-use crate::run::recovery::Probes;
+
+pub(in crate::run) type StartTask = Box<dyn Fn() -> JoinHandle<()> + Send + Sync>;
 
 pub(crate) struct Host {
     load: Arc<Load>,
@@ -48,8 +49,9 @@ pub(crate) struct Host {
     lag_start: Option<Duration>,
     /// When the latest acknowledged write was invoked.
     last_write: Duration,
-    driver: Arc<dyn Driver>,
-    /// Whether the workload can delete its keys, and nobody else depends on the nodes.
+    delete_probe_keys: StartTask,
+    /// Whether the workload can delete its keys, and nobody else depends on the nodes. The read before a delete must also be able to
+    /// prove a loss, which under `sequential` only a final read does.
     can_empty: bool,
     /// The task that deletes the keys of the probes.
     deleting: Option<JoinHandle<()>>,
@@ -57,12 +59,13 @@ pub(crate) struct Host {
 
 impl Host {
     /// Creates the scenarios' view of `run`, whose main phase begins at `main_start`, and subscribes to the load's successes.
-    /// Scenarios set the extra time that the recovery `probes` allow. `None` if the run has no scenarios.
+    /// Scenarios set `catch_up_time`, the extra time that recovery probes allow. `None` if the run has no scenarios.
     pub(in crate::run) fn of(
         run: &Run,
         load: &Arc<Load>,
         bursts: &Arc<Bursts>,
-        probes: &Probes,
+        catch_up_time: &Arc<Mutex<Duration>>,
+        delete_probe_keys: StartTask,
         main_start: Duration,
     ) -> Option<Self> {
         run.spec.faults.scenarios.as_ref()?;
@@ -79,9 +82,12 @@ impl Host {
             fit: ClusterFit::new(&run.spec),
             maintenance: Arc::default(),
             clock: run.clock,
-            catch_up_time: Arc::clone(&probes.catch_up_time),
-            driver: Arc::clone(&probes.driver),
-            can_empty: run.spec.target.is_ours() && run.spec.has_checkpoints && load.can_empty(),
+            catch_up_time: Arc::clone(catch_up_time),
+            delete_probe_keys,
+            can_empty: run.spec.target.is_ours()
+                && run.spec.has_checkpoints
+                && load.can_empty()
+                && constrains_final_state(run.spec.workload.model, &run.spec.promise),
             deleting: None,
             lag_start: None,
             last_write: Duration::ZERO,
@@ -142,8 +148,7 @@ impl ScenarioHost for Host {
             LoadMix::OnlyWrites => self.lag_start = Some(self.clock.elapsed()),
             LoadMix::Deletes if self.can_empty => {
                 self.load.begin_emptying();
-                let driver = Arc::clone(&self.driver);
-                self.deleting = Some(tokio::spawn(async move { driver.delete_probe_keys().await }));
+                self.deleting = Some((self.delete_probe_keys)());
             }
             LoadMix::Deletes => (),
             LoadMix::Rereads => self.load.reread_deleted_keys(),

@@ -32,6 +32,10 @@ pub(super) struct Checkpoints {
 }
 
 impl Checkpoints {
+    pub(super) fn has_fault(&self) -> bool {
+        !self.faults.is_empty()
+    }
+
     /// Begins a pause of the load, unless one is under way.
     pub(super) fn pause(&mut self, now: Duration) {
         self.paused_at.get_or_insert(now);

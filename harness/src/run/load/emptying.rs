@@ -32,7 +32,7 @@ pub(super) struct Emptying {
 enum Phase {
     #[default]
     Off,
-    /// Until no operation is open.
+    /// Until no operation is open, and no fault is active.
     Draining,
     AtCheckpoint,
     /// Until all operations have succeeded, and then until the next order.
@@ -114,11 +114,13 @@ impl Load {
     ) -> Option<NextRequest> {
         let context = self.context(client);
         let source = &mut *self.source.lock();
-        let Source { generator, emptying, is_ending, .. } = source;
+        let Source { generator, emptying, is_ending, checkpoints, .. } = source;
         match emptying.phase {
             Phase::Off => return None,
             _ if *is_ending => return None,
-            Phase::Draining if self.counters.open.load(Ordering::Relaxed) == 0 => {
+            Phase::Draining
+                if self.counters.open.load(Ordering::Relaxed) == 0 && !checkpoints.has_fault() =>
+            {
                 generator.begin_checkpoint();
                 emptying.phase = Phase::AtCheckpoint;
             }

@@ -36,15 +36,18 @@ impl Run {
         true
     }
 
+    pub(super) fn allows_crashes(&self) -> bool {
+        Expectations { allow: self.spec.options.allow.clone(), ..Expectations::default() }
+            .permit(NODE_CRASHED)
+    }
+
     fn lost_node(&mut self, system: &System) -> Option<String> {
         let now = self.clock.elapsed();
         if now < self.course.crash_watch.next_look || !self.spec.ends_early() || self.window.is_some() {
             return None;
         }
         self.course.crash_watch.next_look = now + LOOK_EVERY;
-        if (Expectations { allow: self.spec.options.allow.clone(), ..Expectations::default() })
-            .permit(NODE_CRASHED)
-        {
+        if self.allows_crashes() {
             return None;
         }
 

@@ -137,7 +137,9 @@ impl Run {
     pub(super) fn new_nemesis(&self, plan: Plan, scene: &Scene<'_>, load: &Arc<Load>) -> Nemesis {
         let load = Arc::clone(load);
         let (log, clock) = (self.node_log.clone(), self.clock);
-        let logs_skew = self.spec.target.cluster().is_some_and(ClusterFile::may_exit_under_skew);
+        // Where crashes are allowed, an exit under skew is one of them.
+        let logs_skew = self.spec.target.cluster().is_some_and(ClusterFile::may_exit_under_skew)
+            && !self.allows_crashes();
         let was_skewed = parking_lot::Mutex::new(false);
         let sink = move |event: NemesisEvent| {
             let mut was_skewed = was_skewed.lock();

@@ -96,7 +96,12 @@ impl Run {
         // A late surge prolongs the load, so that the recovery from it can be measured.
         let end = surge::load_end(&self.spec, &plan, end);
         let overtime = Overtime::new(&self.spec, &plan, end);
-        let host = Host::of(self, &load, &bursts, scene.probes, start);
+        let driver = Arc::clone(&scene.probes.driver);
+        let delete_probe_keys = Box::new(move || {
+            let driver = Arc::clone(&driver);
+            tokio::spawn(async move { driver.delete_probe_keys().await })
+        });
+        let host = Host::of(self, &load, &bursts, &scene.probes.catch_up_time, delete_probe_keys, start);
         let maintenance = host.as_ref().map(Host::maintenance).unwrap_or_default();
         let nemesis = self.new_nemesis(plan, scene, &load).observed_by(bursts).controlling(surges);
         let in_force = nemesis.in_force();

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use growler_nemesis::stage::Capability;
 use nix::unistd::geteuid;
 
-use super::{ClusterFile, Node, Written, are_processes, needs};
+use super::{ClusterFile, Condition, Node, Written, are_processes, needs};
 use crate::mechanism::Mechanism;
 
 /// Faults with these needs run commands of the file, which no run has tried before its load.
@@ -59,8 +59,28 @@ impl ClusterFile {
             self.lacks(kind).is_none() && needs(kind).iter().any(|need| RUN_COMMANDS.contains(need))
         };
         let of_fault = || kinds.iter().find(runs_commands).map(|kind| format!("the fault {kind}"));
-        let subject = self.tear_down.as_ref().map(|_| "`tear-down`".to_owned()).or_else(of_fault)?;
+        let subject = self.key_with_risky_command().map(|key| format!("`{key}`")).or_else(of_fault)?;
         Some(format!("{subject} may not work in a user namespace; `disks = true` tries it"))
+    }
+
+    /// A failure of the first two commands would do harm. That of the others only weakens the test, and most need no rights.
+    fn key_with_risky_command(&self) -> Option<&'static str> {
+        let needs_rights = |command: &str| {
+            command
+                .split(|letter: char| !letter.is_alphanumeric())
+                .any(|word| ["sudo", "ssh"].contains(&word))
+        };
+        let mut leads = self.nodes.values().filter_map(|node| node.leads.as_ref());
+        let risks = [
+            ("tear-down", self.tear_down.is_some()),
+            ("halt-when", matches!(self.halt_when, Some(Condition::Command(_)))),
+            (
+                "leads",
+                leads.any(|probe| matches!(probe, Condition::Command(command) if needs_rights(command))),
+            ),
+            ("maintenance", self.maintenance.values().any(|command| needs_rights(&command.run))),
+        ];
+        risks.into_iter().find_map(|(key, is_risky)| is_risky.then_some(key))
     }
 
     /// Whether the file leaves open what skew the system tolerates, so that a node may exit under one by design.

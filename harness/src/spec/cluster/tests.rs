@@ -34,7 +34,7 @@ fn what_holds_of_all_nodes_is_written_once() {
         (cluster.lacks("kill"), cluster.lacks("pause"), cluster.lacks("partition")),
         (None, None, None)
     );
-    assert!(cluster.lacks("clock").is_some() && cluster.lacks("custom").is_some());
+    assert!(cluster.lacks("clock").is_none() && cluster.lacks("custom").is_some());
 }
 
 #[test]
@@ -91,12 +91,14 @@ fn a_process_shuts_down_by_a_signal_and_another_node_by_a_command() {
 }
 
 #[test]
-fn clocks_disks_and_packets_are_opt_in() {
+fn clocks_and_disks_are_defaults_and_namespaces_are_not() {
+    let refused = parse(&format!("clocks = false\ndisks = false\n{THREE}")).unwrap();
     let opted = parse(&format!("network = 'namespaces'\nclocks = true\ndisks = true\n{THREE}")).unwrap();
     for (kind, setting) in
         [("clock", "clocks = true"), ("power-loss", "disks = true"), ("packet", "namespaces")]
     {
-        assert!(parse(THREE).unwrap().lacks(kind).unwrap().contains(setting), "{kind}");
+        assert!(refused.lacks(kind).unwrap().contains(setting), "{kind}");
+        assert_eq!(parse(THREE).unwrap().lacks(kind).is_some(), kind == "packet", "{kind}");
         assert_eq!(opted.lacks(kind), None);
     }
     assert!(opted.lacks("connection").unwrap().contains("needs proxies"));
@@ -104,6 +106,20 @@ fn clocks_disks_and_packets_are_opt_in() {
     assert_eq!(opted.mechanisms_for(&["corrupt".to_owned()]), [Mechanism::Namespaces, Mechanism::Disks]);
     let attached = wrong("disks = true\n[nodes.a]\nendpoint = 'http://a'");
     assert!(attached.contains("`disks = true` needs `run`"), "{attached}");
+}
+
+#[test]
+fn only_a_file_that_is_silent_on_skew_may_exit_under_it() {
+    for (keys, may_exit) in [("", true), ("clocks = true", false), ("max-skew = '500ms'", false)] {
+        assert_eq!(parse(&format!("{keys}\n{THREE}")).unwrap().may_exit_under_skew(), may_exit, "{keys}");
+    }
+    assert!(wrong(&format!("max-skew = '0s'\n{THREE}")).contains("`clocks = false`"));
+}
+
+#[test]
+fn maintenance_of_a_node_s_files_rules_out_only_the_default_disks() {
+    let file = parse(&format!("maintenance.a = {{ run = 'rm {{{{ data }}}}/old' }}\n{THREE}")).unwrap();
+    assert!(file.lacks("power-loss").unwrap().contains("the maintenance command a uses `data`"));
 }
 
 #[test]

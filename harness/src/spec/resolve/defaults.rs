@@ -54,6 +54,11 @@ pub(super) fn fit_to_time(spec: &mut TestSpec) {
 }
 
 impl TestSpec {
+    /// The mechanisms that growler sets up for the run.
+    pub(crate) fn mechanisms(&self) -> Vec<Mechanism> {
+        self.target.cluster().map(|file| file.mechanisms_for(&self.faults.kinds)).unwrap_or_default()
+    }
+
     /// The mechanisms of the optional kinds, each with its kind.
     fn optional_mechanisms(&self) -> Vec<(Mechanism, &'static str)> {
         let optional = self.optional_kinds();

@@ -11,6 +11,9 @@ use crate::scenario::topology::{Guess, Writes};
 /// The share of a long hold for which an external node's leader is out. The rest is left for the remaining steps.
 const EXTERNAL_SHARE: f64 = 0.7;
 
+/// The least deadline for reading the witnesses.
+const SWEEP_TIME: Duration = Duration::from_secs(3);
+
 impl Execution {
     pub(super) fn successor(&mut self, context: &Context<'_>) -> Successor {
         if self.roles.follow(context.view, &self.out()) {
@@ -31,7 +34,10 @@ impl Execution {
             (Guess::OneOfSeveral | Guess::Leaderless, true) if !context.settings.is_external => {
                 Successor::Unneeded(failover)
             }
-            (Guess::Leaderless, false) if !context.settings.is_external => {
+            // A plan file's scenario holds its faults as it did when it was stored.
+            (Guess::Leaderless, false)
+                if !context.settings.is_external && context.settings.script.is_none() =>
+            {
                 Successor::Unneeded(Duration::ZERO)
             }
             (Guess::OneOfSeveral | Guess::Leaderless, _) => Successor::Unknown(failover.min(limit)),
@@ -167,6 +173,8 @@ pub(super) fn deadline(step: &Step, context: &Context<'_>, tests_leader: bool) -
         Some(Until::ManyWrites) => failover.deadline().min(failover.window).min(MANY_WRITES_TIME),
         Some(Until::LongLag) => context.settings.longest_lag(),
         Some(Until::Emptied | Until::Reread) => context.settings.recovery,
+        // A sweep keeps to the rate, so its time does not depend on that of a failover.
+        Some(Until::Read) if !context.settings.is_external => failover.deadline().max(SWEEP_TIME),
         Some(_) => failover.deadline(),
     })
 }

@@ -129,8 +129,7 @@ impl Attempt<'_> {
 
     /// Whether each of its faults took effect, although the cluster may have missed the deadline of a step.
     pub(super) fn has_injected_all(&self) -> bool {
-        use ScenarioOutcome::{Completed, Deadline, Uninterrupted};
-        matches!(self.record.outcome, Some(Completed | Deadline | Uninterrupted))
+        (self.is_complete() || self.record.outcome == Some(ScenarioOutcome::Deadline))
             && self.record.steps.iter().all(|step| step.inject.is_none() || step.actual.is_some())
     }
 
@@ -260,7 +259,6 @@ impl Aim {
             Self::LongLag => (1, 4),
             Self::EmptyStore => (u32::from(view.load.can_empty), 2),
             Self::UncommittedTail => (u32::from(view.load.has_witnesses && may_have_one_leader(topology)), 3),
-            // `Goals::rank` adds to it if its scenario would cover fewer than three open pairs.
             Self::Pair(_) => (1, 3),
             Self::TornWrite(_) => (1, 2),
             Self::CrashesAfterLongLag => {
@@ -275,6 +273,7 @@ impl Aim {
             Self::Kind(_) => (1, 3),
             Self::Change(Change::Join) => (settings.spares as u32, 2),
             Self::Change(_) => (2, 2),
+            Self::Site(_, Activity::Election) if !may_have_one_leader(topology) => (0, 2),
             Self::Site(site, activity) => return site_demand(site, *activity, sites),
         };
         Demand { needed, cost }
@@ -409,7 +408,10 @@ impl Aim {
             Self::Pair(pair) => {
                 combination.is_some_and(|one| one.covers(*pair, !attempt.lacks_single_leader))
             }
-            Self::UncommittedTail => is_served && attempt.unanswered_writes >= UNCOMMITTED_MIN,
+            Self::UncommittedTail => {
+                let has_hit_leader = attempt.record.outcome != Some(ScenarioOutcome::Uninterrupted);
+                is_served && has_hit_leader && attempt.unanswered_writes >= UNCOMMITTED_MIN
+            }
             Self::CrashesAfterLongLag => is_served && struck_sites.next().is_some(),
             Self::LongLag => is_served && attempt.has_caught_up,
             _ => is_served && attempt.is_complete(),

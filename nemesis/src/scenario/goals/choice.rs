@@ -5,14 +5,16 @@
 //! 2. A goal that uses a neglected kind: one that has yet to take effect, or one that the user added to the default ones and
 //!    that is short of its share of the time.
 //! 3. A long lag or its repetition, once only their time is left.
-//! 4. A disk site that is due, if crashes at sites have had less than a third of the time. Many bugs show only in some crashes at their site.
-//! 5. A goal that is not met.
-//! 6. Once all are met: random scenarios, and in between any goal again.
+//! 4. After the time of one round of the cheap scenarios, an open pair, if pairs have had less than a third of the time.
+//! 5. A disk site that is due, if crashes at sites have had less than a third. Many bugs show only in some crashes at their site.
+//! 6. A goal that is not met.
+//! 7. Once all are met: random scenarios, and in between any goal again.
 //!
 //! Within a rule, a periodic call that is not due comes last. Otherwise the goal that is least met for its cost wins, so one round
-//! of the cheap scenarios precedes the pairs, and most of those precede the long lag and the second round. Among equals, crashes at disk sites share the time with the
-//! other scenarios, which keep their order.
+//! of the cheap scenarios precedes the pairs, and those precede the long lag and the second round. Among equals, crashes at
+//! disk sites share the time with the other scenarios, which keep their order.
 
+use std::cmp::Reverse;
 use std::time::Duration;
 
 use rand::RngExt;
@@ -27,6 +29,9 @@ use crate::fault::registry::DEFAULT_FAULTS;
 use crate::scenario::catalogue::POWER_LOSS;
 use crate::scenario::combination::Pair;
 
+/// About how long the scenarios of the first round last.
+const CHEAP_ROUND: Duration = Duration::from_secs(30);
+
 /// The least comes first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct Rank {
@@ -37,6 +42,8 @@ struct Rank {
     time_of_family: Duration,
     is_site: bool,
     tries: u32,
+    /// How many open pairs its scenario would cover.
+    gain: Reverse<usize>,
     /// Its position in the list. Sites with the same call share one.
     position: usize,
 }
@@ -59,6 +66,7 @@ impl Goals {
             (!neglected.is_empty()).then(|| self.best(serves_neglected, situation, rng)).flatten();
         of_neglected
             .or_else(|| self.choose_due_lag(situation, rng))
+            .or_else(|| self.choose_neglected_pair(situation, rng))
             .or_else(|| self.choose_neglected_site(situation, rng))
             .or_else(|| self.best(|goal| goal.is_open(situation), situation, rng))
             .or_else(|| self.choose_surplus(situation, rng))
@@ -91,13 +99,17 @@ impl Goals {
     fn choose_due_lag(&self, situation: &Situation<'_>, rng: &mut ChaCha8Rng) -> Option<usize> {
         let Situation { settings, sites, now, .. } = *situation;
         let is_due = |goal: &Goal| match goal.aim {
-            Aim::LongLag => {
-                settings.is_lag_due(now, if sites.is_empty() { 1 } else { 2 }, settings.longest_lag())
-            }
-            Aim::CrashesAfterLongLag => settings.is_lag_due(now, 1, self.spent.on_lag),
+            Aim::LongLag => settings.is_lag_due(now, settings.time_of_lags(!sites.is_empty())),
+            Aim::CrashesAfterLongLag => settings.is_lag_due(now, self.spent.on_lag),
             _ => false,
         };
         self.best(|goal| !situation.is_urgent && is_due(goal) && goal.is_open(situation), situation, rng)
+    }
+
+    fn choose_neglected_pair(&self, situation: &Situation<'_>, rng: &mut ChaCha8Rng) -> Option<usize> {
+        let are_neglected = self.spent.total >= CHEAP_ROUND && 3 * self.spent.on_pairs < self.spent.total;
+        let is_pair = |goal: &Goal| matches!(goal.aim, Aim::Pair(_)) && goal.is_open(situation);
+        are_neglected.then(|| self.best(is_pair, situation, rng)).flatten()
     }
 
     fn choose_neglected_site(&self, situation: &Situation<'_>, rng: &mut ChaCha8Rng) -> Option<usize> {
@@ -126,8 +138,13 @@ impl Goals {
         situation: &Situation<'_>,
         rng: &mut ChaCha8Rng,
     ) -> Option<usize> {
-        let goals =
-            self.all.iter().enumerate().filter(|(_, goal)| is_wanted(goal) && goal.can_be_served(situation));
+        // Most of the first lag's scenario was the lag itself.
+        let has_time_to_repeat = situation.settings.time_left(situation.now) >= self.spent.on_lag * 3 / 4;
+        let goals = self.all.iter().enumerate().filter(|(_, goal)| {
+            is_wanted(goal)
+                && goal.can_be_served(situation)
+                && (has_time_to_repeat || goal.aim != Aim::CrashesAfterLongLag)
+        });
         let open_pairs = self.open_pairs();
         let mut ranked =
             Vec::from_iter(goals.map(|(index, _)| (self.rank(index, &open_pairs, situation), index)));
@@ -139,16 +156,18 @@ impl Goals {
 
     fn rank(&self, index: usize, open_pairs: &[Pair], situation: &Situation<'_>) -> Rank {
         let goal = &self.all[index];
-        let mut cost = goal.aim.demand(situation).cost;
-        if let Aim::Pair(pair) = goal.aim {
-            cost += 3_u32.saturating_sub(best_gain(pair, open_pairs, situation) as u32);
-        }
+        let cost = goal.aim.demand(situation).cost;
         let rank = Rank {
             must_wait: goal.aim.must_wait(situation),
             cost: (goal.tries.max(goal.reached) + 1).saturating_mul(cost),
             time_of_family: self.spent.total - self.spent.on_sites,
             is_site: false,
             tries: goal.tries,
+            gain: Reverse(if let Aim::Pair(pair) = goal.aim {
+                best_gain(pair, open_pairs, situation)
+            } else {
+                0
+            }),
             position: index,
         };
         match &goal.aim {

@@ -9,7 +9,7 @@ use rand::seq::{IndexedRandom, SliceRandom};
 
 use super::Goals;
 use super::aim::{Aim, Attempt, Situation};
-use crate::scenario::combination::{Background, Combination, Pair, Target};
+use crate::scenario::combination::{Background, Combination, Pair, Target, has_met_background};
 use crate::scenario::step::Scenario;
 use crate::scenario::topology::may_have_one_leader;
 
@@ -36,7 +36,7 @@ impl Series {
 
     /// Takes its latest scenario. Returns the combination if that has completed it.
     pub(super) fn note(&mut self, attempt: &Attempt<'_>) -> Option<Combination> {
-        self.is_whole &= attempt.has_injected_all();
+        self.is_whole &= attempt.has_injected_all() && has_met_background(&attempt.record.steps);
         (self.is_whole && !self.has_more()).then_some(self.combination)
     }
 }

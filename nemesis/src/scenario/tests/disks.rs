@@ -43,18 +43,14 @@ fn points(outcome: &Outcome) -> Vec<String> {
 fn the_least_tried_site_is_struck_first_and_then_at_its_other_moment() {
     // A longer run would open with a restart, and then expect every site in a start too.
     let outcome = with_disks(1, "kill,power-loss").with_time(100 * SECOND).run();
+    let points = points(&outcome);
     assert_eq!(
-        points(&outcome)[..6],
-        [
-            "before rename snapshot",
-            "before sync log",
-            "before unlink rare",
-            "before write log",
-            "before truncate log",
-            "after rename snapshot"
-        ]
+        points[..4],
+        ["before rename snapshot", "before sync log", "before unlink rare", "before write log"]
     );
-    assert_eq!(crashes(&outcome)[4].detail["scenario"], "crash-in-recovery");
+    let position = |wanted: &str| points.iter().position(|point| point == wanted).unwrap();
+    assert!(position("before truncate log") < position("after rename snapshot"), "{points:?}");
+    assert_eq!(crashes(&outcome)[position("before truncate log")].detail["scenario"], "crash-in-recovery");
 
     for tally in &outcome.sites {
         let found = (tally.under_load, tally.strikes > 0, tally.not_reached > 0);
@@ -161,26 +157,36 @@ fn a_crash_repeats_the_activity_that_makes_its_call() {
 
         let is_slow = matches!(activity, Activity::Election | Activity::CatchUp);
         assert_eq!(points(&outcome)[0].starts_with("after"), is_slow, "{name}");
-        assert!(outcome.goal("a crash at `rename epoch`").reached > 0, "{name}");
+        assert!(
+            outcome.goal(&format!("a crash at `rename epoch`{}", activity.phrase())).reached > 0,
+            "{name}"
+        );
     }
 }
 
 #[test]
-fn a_long_lag_is_repeated_only_to_crash_at_the_new_sites_of_its_catch_up() {
+fn a_long_lag_is_repeated_to_crash_at_each_step_of_its_catch_up() {
     let mut simulation = with_disks(3, "partition,kill");
-    let usual = simulation.run();
-    assert_eq!(usual.completed("crashes-after-long-lag").count(), 0);
-    assert_eq!(usual.obstacle("a crash at `unlink rare`"), Some(&Obstacle::RareCall));
+    assert_eq!(simulation.run().obstacle("a crash at `unlink rare`"), Some(&Obstacle::RareCall));
 
-    simulation.sites.retain(|(site, _)| site.path != "rare");
+    simulation.sites.retain(|(site, _)| site.path == "log");
+    assert_eq!(simulation.run().completed("crashes-after-long-lag").count(), 0);
+
+    // The load renames a snapshot too.
+    simulation.sites.push((Site::new(DiskCall::Rename, "snapshot"), Activity::Service));
     let catch_up = [(DiskCall::Sync, "received"), (DiskCall::Write, "log"), (DiskCall::Rename, "snapshot")];
     simulation.sites.extend(catch_up.map(|(call, path)| (Site::new(call, path), Activity::LongCatchUp)));
     let mut outcome = simulation.run();
 
     outcome.faults.retain(|fault| fault.detail["scenario"] == "crashes-after-long-lag");
-    assert_eq!(points(&outcome), ["before sync received", "before rename snapshot"]);
+    let mut points = points(&outcome);
+    points.sort();
+    assert_eq!(points, ["before rename snapshot", "before sync received"]);
     assert!(outcome.faults.iter().all(|fault| fault.targets == outcome.faults[0].targets));
-    assert_eq!(outcome.goal("a crash at `sync received`").reached, 1);
+    assert_eq!(
+        outcome.goal(&format!("a crash at `sync received`{}", Activity::LongCatchUp.phrase())).reached,
+        1
+    );
 }
 
 #[test]

@@ -101,9 +101,11 @@ fn without_a_single_leader_each_node_is_held_in_turn_for_a_failover() {
         simulation.settings.reports_leaders = reports_leaders;
         let outcome = simulation.run();
 
-        let runs = ["isolate-leader", "kill-leader", "pause-leader"]
-            .into_iter()
-            .flat_map(|name| outcome.completed(name));
+        let is_plain = |name: &str| {
+            ["isolate-leader", "kill-leader", "pause-leader"].contains(&name) || name.ends_with("-each-node")
+        };
+        let runs =
+            outcome.scenarios.iter().filter(|run| is_plain(&run.name) && run.outcome != Some(NotLeader));
         let first_steps = Vec::from_iter(runs.map(|run| &run.steps[0]));
         assert!(first_steps.iter().all(|step| length(step.actual) >= simulation.settings.failover));
         assert_eq!(BTreeSet::from_iter(first_steps.iter().flat_map(|step| &step.targets)).len(), 3);
@@ -176,11 +178,11 @@ fn a_long_lag_is_due_when_only_its_time_is_left_in_a_run_that_is_not_short() {
     let short = with_default_faults(3).with_time(60 * SECOND);
 
     for settings in [&open_ended.settings, &fixed.settings] {
-        let is_due = |now, lags| settings.is_lag_due(now * SECOND, lags, 100 * SECOND);
+        let is_due = |now, is_repeated| settings.is_lag_due(now * SECOND, settings.time_of_lags(is_repeated));
         assert_eq!(
-            [is_due(60, 2), is_due(80, 2), is_due(180, 1), is_due(190, 1)],
+            [is_due(120, true), is_due(130, true), is_due(180, false), is_due(190, false)],
             [false, true, false, true]
         );
     }
-    assert!(!short.settings.is_lag_due(50 * SECOND, 1, 20 * SECOND));
+    assert!(!short.settings.is_lag_due(50 * SECOND, 20 * SECOND));
 }

@@ -96,7 +96,7 @@ fn a_node_restarts_while_its_clock_is_wrong() {
     let is_wanted = |one: &&Scenario| one.name.starts_with("kill-") && one.name.ends_with("+clock-behind");
     let steps = steps_of(outcome.scenarios.iter().find(is_wanted).unwrap());
     assert!(steps.starts_with("kill ") && steps.contains("; clock "), "{steps}");
-    assert!(steps.ends_with("heal kill; wait and hold 500ms; wait until read"), "{steps}");
+    assert!(steps.ends_with("heal kill; wait until serving and hold 500ms"), "{steps}");
 }
 
 #[test]
@@ -133,8 +133,8 @@ fn an_optional_kind_without_effect_is_dropped() {
         simulation.settings.optional_kinds = vec![kind.to_owned()];
         let outcome = simulation.run();
 
-        let built_in = outcome.scenarios.iter().filter(|one| !one.name.starts_with("random-"));
-        assert!(built_in.filter(|one| one.kinds().any(|used| used == kind)).count() <= 3, "{kind}");
+        let tries = outcome.scenarios.iter().filter(|one| one.kinds().any(|used| used == kind));
+        assert!(tries.count() <= 3, "{kind}");
         assert!(outcome.goal("kill on follower").reached > 0 && outcome.goal("full-restart").reached > 0);
     }
 }
