@@ -207,11 +207,7 @@ impl ServerWatch {
         let is_supervised = found.as_ref().is_none_or(|server| server.pid.as_raw().cast_unsigned() != main);
         let program = found.as_ref().map(|server| &server.program).or(self.program.as_ref());
         if let Some(program) = program.filter(|_| is_supervised) {
-            ends.extend(self.candidates.take_missed(
-                program,
-                found.as_ref().map(|server| server.pid),
-                is_due,
-            ));
+            ends.extend(self.candidates.take_missed(program, is_due));
         }
 
         if let Some(server) = found {

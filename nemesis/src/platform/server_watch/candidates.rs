@@ -2,7 +2,7 @@
 //!
 //! A search is too slow to repeat all the time, and an exit status can be learned only of a process that was opened before it
 //! ended. So while no server is known, every descendant of the main process is a *candidate*. A process has *served* if it left
-//! closed connections on the port. The end of one that ran beside the next server never counts.
+//! closed connections on the port. The end of one that ran beside the next server is at most brief.
 //!
 //! | the process | it has served | it has not, or all its connections were reset |
 //! |---|---|---|
@@ -104,8 +104,9 @@ impl Candidates {
         let main = Pid::from_raw(main.cast_signed());
         let has_zombie = self.open_descendants(main);
         seen.extend(self.pids());
-        let is_gone = |pid| !seen.contains(&pid) && Stat::read(pid).is_none_or(|stat| stat.exited);
-        let unseen = self.gap.as_mut().zip(latest).and_then(|(gap, latest)| gap.advance(latest, is_gone));
+        let is_alive = |pid| Stat::read(pid).is_some_and(|stat| !stat.exited);
+        let has_unseen_end =
+            self.gap.as_mut().zip(latest).is_some_and(|(gap, latest)| gap.advance(latest, &seen, is_alive));
 
         // The counters are read last, so that they include every process that was found to be gone.
         let has_reaped = self.has_reaped(main, latest) || has_zombie;
@@ -114,11 +115,9 @@ impl Candidates {
             return ended;
         };
         // A wrapper or a fresh fork may have become the server since the last look.
-        let failed = others.into_iter().filter_map(|mut one| {
-            (one.process.end().cause != EndCause::Exit && gap.has(one.process.pid)).then_some(one.process.pid)
-        });
-        for pid in Vec::from_iter(failed.chain(unseen.filter(|_| has_reaped))) {
-            gap.doubt(pid, Instant::now());
+        others.into_iter().for_each(|one| gap.note_end(one.process));
+        if has_unseen_end && has_reaped {
+            gap.doubt(Instant::now());
         }
         ended
     }
@@ -190,27 +189,37 @@ impl Candidates {
         });
         self.clients = Some([if ended.is_empty() { newer } else { clients.clone() }, clients]);
 
-        let is_beside_server = |one: &Ended| found.is_some_and(|server| one.survivors.contains(&server.pid));
-        for Ended { process, .. } in ended.into_iter().filter(|one| !is_beside_server(one)) {
-            // A supervisor may run many short commands before it starts a server.
-            if process.is_none() && self.suspects.iter().any(|one| matches!(one, Suspect::Unseen(_))) {
+        for Ended { process, survivors } in ended {
+            let is_beside_server = found.is_some_and(|server| survivors.contains(&server.pid));
+            let Some(mut process) = process else {
+                // A supervisor may run many short commands before it starts a server.
+                let is_first = self.suspects.iter().all(|one| !matches!(one, Suspect::Unseen(_)));
+                self.suspects.extend(
+                    (has_served && is_first && !is_beside_server).then(|| Suspect::Unseen(Instant::now())),
+                );
                 continue;
+            };
+            let cause = process.end().cause;
+            match &mut self.gap {
+                // The server that was found has ended since, and is reported as such.
+                _ if found.is_some_and(|server| server.pid == process.pid) => (),
+                _ if !is_beside_server && (has_served || matches!(cause, EndCause::Crash(_))) => {
+                    self.suspects.push_back(Suspect::Seen(process));
+                }
+                _ if !is_beside_server && cause.is_own_failure() => {
+                    self.suspects.push_back(Suspect::Failed(process));
+                }
+                Some(gap) => gap.note_end(process),
+                None => (),
             }
-            self.suspects.extend(match process.map(|mut process| (process.end().cause, process)) {
-                None => has_served.then(|| Suspect::Unseen(Instant::now())),
-                Some((EndCause::Crash(_), process)) => Some(Suspect::Seen(process)),
-                Some((EndCause::Failure(_), process)) if !has_served => Some(Suspect::Failed(process)),
-                Some((_, process)) => has_served.then_some(Suspect::Seen(process)),
-            });
         }
         self.suspects.drain(..self.suspects.len().saturating_sub(SUSPECTS_KEPT));
     }
 
-    /// Takes the ended processes that were the server, and whose end `is_due` accepts. `found` is the server that now listens.
+    /// Takes the ended processes that were the server, and whose end `is_due` accepts.
     pub(super) fn take_missed(
         &mut self,
         program: &str,
-        found: Option<Pid>,
         is_due: impl Fn(&ServerEnd) -> bool,
     ) -> Vec<ServerEnd> {
         let mut ends = Vec::new();
@@ -223,7 +232,7 @@ impl Candidates {
 
         let brief = |missed| Suspect::Unseen(missed).end(program);
         if let Some(gap) = self.gap.as_mut().filter(|_| is_due(&brief(Instant::now()))) {
-            ends.extend(gap.take_doubts(found).into_iter().map(brief));
+            ends.extend(gap.take_doubts().into_iter().map(brief));
         }
         ends
     }
