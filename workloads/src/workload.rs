@@ -421,8 +421,9 @@ pub trait Generator: Send {
     }
 
     /// Replaces the keys in use, and returns all keys so far that may be deleted. A key that a checkpoint has left undecided or
-    /// wrong is not among them. Only called if there is a [`Generator::deletion`].
-    fn retire_keys(&mut self) -> Vec<Key> {
+    /// wrong is not among them. Those that the set-up used are, and get final reads too. Only called if there is a
+    /// [`Generator::deletion`].
+    fn retire_keys(&mut self, _of_set_up: &[Key]) -> Vec<Key> {
         Vec::new()
     }
 

@@ -187,6 +187,13 @@ impl DoctorCommand {
         Ok(verdict)
     }
 
+    /// Whether the host cannot inject a fault that the file or the user asks for.
+    fn needs_other_host(&self, file: &ClusterFile, trial: &Trial) -> bool {
+        let is_by_default =
+            self.faults.is_empty() && file.defaults.iter().any(|one| one.is_needed_by(&trial.fault));
+        trial.is_host_unfit && !is_by_default
+    }
+
     async fn try_out(&self, file: &Arc<ClusterFile>, possible: &[String]) -> Result<Verdict, CommandError> {
         let interrupt = Interrupt::install().environment()?;
         let logs = nix::unistd::mkdtemp(&std::env::temp_dir().join("growler-doctor-XXXXXX")).environment()?;
@@ -253,14 +260,9 @@ impl DoctorCommand {
             untried.iter().for_each(|what| super::print(&format!("{:<18} {what}", "not tried")));
             troubles.iter().for_each(|trouble| super::print(&format!("LEFT BEHIND: {trouble}")));
         }
-        let is_by_default = |trial: &Trial| {
-            self.faults.is_empty() && file.defaults.iter().any(|one| one.is_needed_by(&trial.fault))
-        };
         Ok(match chosen.is_empty() || trials.iter().any(|trial| trial.works) {
             _ if interrupt.requested() => Verdict::Interrupted,
-            true if is_sound && !trials.iter().any(|trial| trial.is_host_unfit && !is_by_default(trial)) => {
-                Verdict::Pass
-            }
+            true if is_sound && !trials.iter().any(|one| self.needs_other_host(file, one)) => Verdict::Pass,
             _ => Verdict::Environment,
         })
     }

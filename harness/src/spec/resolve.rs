@@ -132,13 +132,19 @@ fn resolve(options: &TestOptions, linked: Option<&Linked>) -> anyhow::Result<Tes
         typed_command: None,
         external_model: None,
     };
-    defaults::fit_to_machine(&mut spec);
-    planner::choose(&mut spec)?;
-    defaults::fit_to_time(&mut spec);
-    planner::enable_crash_points(&mut spec);
+    settle_faults(&mut spec)?;
+    Ok(spec)
+}
+
+/// Decides what depends on the whole specification: which default faults stay, and how they are scheduled.
+fn settle_faults(spec: &mut TestSpec) -> anyhow::Result<()> {
+    defaults::fit_to_machine(spec);
+    planner::choose(spec)?;
+    defaults::fit_to_time(spec);
+    planner::enable_crash_points(spec);
     // Spending caps reserve nothing for the reads of checkpoints.
     spec.has_checkpoints = spec.faults.scenarios.is_some() && !spec.load.is_capped();
-    Ok(spec)
+    Ok(())
 }
 
 fn without_spares(target: Target) -> Target {

@@ -205,7 +205,7 @@ fn fail_fast_ends_a_run_whose_node_cannot_start_again() {
 
     let summary = stdout(&output);
     assert_eq!(code(output.status), 1, "{summary}{}", stderr(&output));
-    assert!(summary.contains("node-crashed") && summary.contains("missed two recoveries"), "{summary}");
+    assert!(summary.contains("node-crashed") && summary.contains("n1 had crashed"), "{summary}");
     assert!(summary.contains("n1 logged  the directory has an owner"), "{summary}");
 }
 

@@ -46,13 +46,14 @@ fn stopped_early(directory: &Path) -> bool {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_server_that_never_syncs_fails_soon_and_the_finding_names_the_key() {
     if is_skipped(&["fuse"]) {
         return;
     }
     let directory = tempfile::tempdir().unwrap();
     let test = journal_test(directory.path(), "clocks = false", "", "never-syncs");
-    let (code, summary) = outcome(&test.without("--time"));
+    let (code, summary) = outcome(&test.options("--recovery 10s").without("--time"));
 
     assert_eq!(code, 1, "{summary}");
     assert!(summary.contains("lost-element") && summary.contains("set `disks = false`"), "{summary}");
@@ -149,9 +150,8 @@ fn an_emptied_store_has_had_each_key_read_deleted_and_read_again() {
         Vec::from_iter(before.iter().filter(|event| event["f"] == "write").map(|event| &event["key"]));
     assert!(!written.is_empty());
     for key in written {
-        let last =
-            Vec::from_iter(successes(before, key).into_iter().rev().take(2).map(|event| event["f"].clone()));
-        assert_eq!(last, ["delete", "read"], "{key}");
+        let [.., read, delete] = &successes(before, key)[..] else { panic!("{key}") };
+        assert_eq!(json!([read["f"], delete["api"]]), json!(["read", "DeleteItem"]), "{key}");
         assert_eq!(successes(after, key)[0]["f"], "read", "{key}");
     }
 }

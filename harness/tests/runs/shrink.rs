@@ -96,7 +96,10 @@ fn commands_remote_endpoints_and_secrets_are_not_carried_over() {
     }
     recorded(home.path(), "test --client=TOKEN=REDACTED", &json!([]));
     let output = run_in(home.path(), "replay old --dry-run -- --client=TOKEN=hunter2");
-    assert_eq!(stdout(&output), "growler test --seed=7 --faults=none --client=TOKEN=REDACTED\n");
+    assert_eq!(
+        stdout(&output),
+        "growler test --seed=7 --faults=none --client=TOKEN=REDACTED --longest-load=300s\n"
+    );
 }
 
 #[test]

@@ -58,9 +58,9 @@ pub(super) struct Combination {
 /// Two parts of a combination.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Pair {
-    AnyTarget(Disruption, Background),
-    AnyDisruption(Target, Background),
-    AnyBackground(Disruption, Target),
+    DisruptionWith(Disruption, Background),
+    TargetWith(Target, Background),
+    DisruptionOn(Disruption, Target),
 }
 
 impl Disruption {
@@ -146,17 +146,17 @@ impl Background {
         let fault = Step { inject: self.kind().map(str::to_owned), nodes, ..Step::default() };
         match self {
             Self::Nothing => return,
-            // The disruption interrupts one run of the commands, and the nodes that are left get another.
+            // The disruption interrupts one run of the commands, and those that are idle then start on the nodes that are left.
             Self::Maintenance => {
                 steps[first].maintain = true;
                 steps.insert(first, Step::default().maintaining(true).hold(MOMENT / 4));
             }
             // The other nodes must have seen the node's timestamps, and its messages must be under way.
             Self::ClockAhead => {
-                steps.insert(first, fault.with(json!({ OFFSET_NS: SKEW_NS })).hold(LEAD_TIME))
+                steps.insert(first, fault.with(json!({ OFFSET_NS: SKEW_NS })).hold(LEAD_TIME));
             }
             Self::SlowLinks => {
-                steps.insert(first, fault.with(json!({ "delay_ms": DELAY_MS })).hold(LEAD_TIME))
+                steps.insert(first, fault.with(json!({ "delay_ms": DELAY_MS })).hold(LEAD_TIME));
             }
             // The clock goes back once the node is out, and a response that was under way can no longer renew a lease on it.
             Self::ClockBehind => {
@@ -234,9 +234,9 @@ impl Combination {
     pub(super) fn pairs(self) -> [Pair; 3] {
         let Self { disruption, target, background } = self;
         [
-            Pair::AnyTarget(disruption, background),
-            Pair::AnyDisruption(target, background),
-            Pair::AnyBackground(disruption, target),
+            Pair::DisruptionWith(disruption, background),
+            Pair::TargetWith(target, background),
+            Pair::DisruptionOn(disruption, target),
         ]
     }
 
@@ -244,7 +244,7 @@ impl Combination {
     pub(super) fn covers(self, pair: Pair, has_leader: bool) -> bool {
         // A clock that goes back prolongs the lease of a node that is cut off or paused. Any node may hold one, whatever its role.
         let prolongs_lease = self.background == Background::ClockBehind && !self.disruption.is_crash();
-        if prolongs_lease && matches!(pair, Pair::AnyTarget(..)) && self.target != Target::EachNode {
+        if prolongs_lease && matches!(pair, Pair::DisruptionWith(..)) && self.target != Target::EachNode {
             return false;
         }
         let target = match self.target {
@@ -294,13 +294,13 @@ impl fmt::Display for Combination {
 impl fmt::Display for Pair {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::AnyTarget(disruption, background) => {
+            Self::DisruptionWith(disruption, background) => {
                 write!(f, "{} with {}", disruption.name(), background.name())
             }
-            Self::AnyDisruption(target, background) => {
+            Self::TargetWith(target, background) => {
                 write!(f, "{} with {}", target.name(), background.name())
             }
-            Self::AnyBackground(disruption, target) => {
+            Self::DisruptionOn(disruption, target) => {
                 write!(f, "{} on {}", disruption.name(), target.name())
             }
         }

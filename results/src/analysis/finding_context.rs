@@ -6,6 +6,7 @@
 
 mod changes;
 mod crashes;
+mod faults;
 mod moment;
 mod promises;
 mod times;
@@ -218,35 +219,6 @@ impl<'a> Situation<'a> {
     pub(crate) fn wait_clause(&self) -> Option<String> {
         self.waited_ns.map(|ns| {
             format!("the final reads began {} after the key's last write and the last heal", duration(ns))
-        })
-    }
-
-    fn fault_clause(&self) -> Option<String> {
-        let meets = |fault: &FaultEntry, step: &Step<'_>| {
-            let start = step.op.start_ns().max(self.span.0);
-            let end = moment::last_time(&step.op).min(self.span.1);
-            start <= end && fault.overlaps(start, end, u64::MAX)
-        };
-        let (during, between): (Vec<_>, Vec<_>) =
-            self.active.iter().partition(|fault| match &self.occurrence {
-                Occurrence::Operations(steps) => steps.iter().any(|step| meets(fault, step)),
-                _ => true,
-            });
-        Some(match (during.is_empty(), between.is_empty(), self.healed.first()) {
-            (false, true, _) => format!("during {}", titles_in_sequence(&during)),
-            (false, false, _) => {
-                format!("during {}, with {} in between", titles_in_sequence(&during), titles(&between))
-            }
-            (true, false, Some((fault, ns))) if self.begins_at_missed_write && *ns <= RECENT_NS => {
-                let (gap, ended) = (duration(*ns), qualified_title(fault));
-                format!("{gap} after {ended} ended, with {} in between", titles(&between))
-            }
-            (true, false, _) => format!("between the operations: {}", titles(&between)),
-            (true, true, Some((fault, ns))) if *ns <= RECENT_NS => {
-                format!("{} after {} ended", duration(*ns), qualified_title(fault))
-            }
-            (true, true, _) if self.knows_all_faults => "no fault was active".to_owned(),
-            (true, true, _) => return None,
         })
     }
 

@@ -29,26 +29,32 @@ class Table:
 
 
 class Node:
-    """Serves each request with the method that its field `f` names. One that raises `OSError` gets no response."""
+    """Serves each request with the method that its field `f` names. One that raises `OSError` closes its connection."""
 
     def __init__(self, name: str, peers: dict[str, int], data: Path, has_bug: bool) -> None:
         self.name, self.peers, self.has_bug = name, peers, has_bug
         self.table = Table(data / "table")
+        self.idle: dict[str, list[tuple[asyncio.StreamReader, asyncio.StreamWriter]]] = {peer: [] for peer in peers}
 
     async def run(self) -> None:
         await asyncio.Future()
 
     async def call(self, peer: str, request: dict[str, Any]) -> Any:
+        idle = self.idle[peer]
         async with asyncio.timeout(CALL_SECONDS):
-            reader, writer = await asyncio.open_connection("127.0.0.1", self.peers[peer], limit=LINE_BYTES)
-            with contextlib.closing(writer):
+            reader, writer = idle.pop() if idle else await asyncio.open_connection("127.0.0.1", self.peers[peer], limit=LINE_BYTES)
+            with contextlib.ExitStack() as on_error:
+                on_error.callback(writer.close)
                 writer.write(json.dumps(request).encode() + b"\n")
-                return await receive(reader)
+                response = await receive(reader)
+                on_error.pop_all()
+        idle.append((reader, writer))
+        return response
 
     async def serve(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         with contextlib.closing(writer), contextlib.suppress(OSError):
-            request = await receive(reader)
-            writer.write(json.dumps(await getattr(self, request["f"])(request)).encode() + b"\n")
+            while request := await receive(reader):
+                writer.write(json.dumps(await getattr(self, request["f"])(request)).encode() + b"\n")
 
 
 async def receive(reader: asyncio.StreamReader) -> Any:

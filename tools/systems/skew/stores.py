@@ -2,10 +2,11 @@
 import asyncio
 import contextlib
 import time
+from collections.abc import AsyncIterator
 from pathlib import Path
 from typing import Any
 
-from node import Node, Table
+from node import CALL_SECONDS, Node, Table
 
 Request = dict[str, Any]
 ABSENT: list[Any] = [[0], None]
@@ -90,7 +91,7 @@ class Chain(Versioned):
         # The head may have granted a lease before its restart.
         self.grant_end = time.monotonic() + LEASE_SECONDS
         self.is_tail_current = False
-        self.turn = asyncio.Lock()
+        self.lock = asyncio.Lock()
 
     async def run(self) -> None:
         while True:
@@ -101,8 +102,18 @@ class Chain(Versioned):
                     self.lease_end = asked + LEASE_SECONDS
             await asyncio.sleep(LEASE_SECONDS / 4)
 
+    @contextlib.asynccontextmanager
+    async def turn(self) -> AsyncIterator[None]:
+        """Gives up before the caller does, so that no backlog of abandoned requests forms."""
+        await asyncio.wait_for(self.lock.acquire(), CALL_SECONDS / 2)
+        try:
+            yield
+        finally:
+            self.lock.release()
+
     async def renew(self, _: Request) -> Any:
-        async with self.turn:
+        async with self.turn():
+            await self.outlast_stale_tail()
             self.grant_end, self.is_tail_current = time.monotonic() + LEASE_SECONDS, True
             return self.table.items
 
@@ -115,7 +126,7 @@ class Chain(Versioned):
 
     async def read(self, request: Request) -> Any:
         if self.name == HEAD:
-            async with self.turn:
+            async with self.turn():
                 await self.outlast_stale_tail()
         elif self.clock() >= self.lease_end:
             return await self.call(HEAD, request)
@@ -124,7 +135,7 @@ class Chain(Versioned):
     async def write(self, request: Request) -> Any:
         if self.name != HEAD:
             return await self.call(HEAD, request)
-        async with self.turn:
+        async with self.turn():
             entries = {request["key"]: [[self.table.items.get(request["key"], ABSENT)[0][0] + 1], request["value"]]}
             self.merge(entries)
             try:

@@ -98,8 +98,8 @@ impl Generator for Portable {
         Some(Deletion { read: self.restrict(read), delete: self.restrict(delete) })
     }
 
-    fn retire_keys(&mut self) -> Vec<Key> {
-        self.inner.retire_keys()
+    fn retire_keys(&mut self, of_set_up: &[Key]) -> Vec<Key> {
+        self.inner.retire_keys(of_set_up)
     }
 
     fn finish(&mut self) {

@@ -189,8 +189,9 @@ impl KeyPool {
         }
     }
 
-    /// The same, and returns every key that is no longer in use.
-    pub(crate) fn take_all(&mut self) -> Vec<Key> {
+    /// The same, and returns every key that is no longer in use. The `others` count as used from now on.
+    pub(crate) fn take_all(&mut self, others: &[Key]) -> Vec<Key> {
+        self.used.extend_from_slice(others);
         self.retire_all();
         self.used.iter().filter(|key| !self.has(key)).cloned().collect()
     }

@@ -127,7 +127,7 @@ impl Load {
             Phase::AtCheckpoint if generator.checkpoint().is_none() => {
                 let Deletion { read, delete } = generator.deletion()?;
                 emptying.keys =
-                    [Vec::from_iter(emptying.earlier_keys.iter().cloned()), generator.retire_keys()].concat();
+                    generator.retire_keys(&Vec::from_iter(std::mem::take(&mut emptying.earlier_keys)));
                 emptying.send(&[read, delete]);
             }
             Phase::Draining | Phase::AtCheckpoint | Phase::Sending => (),

@@ -207,9 +207,9 @@ impl Generator for EventualGenerator {
         (self.mix.deletes > 0).then(|| Deletion { read, delete: invocation("write", Value::Null) })
     }
 
-    fn retire_keys(&mut self) -> Vec<Key> {
-        let mut keys = self.keys.take_all();
-        keys.retain(|key| self.checkpoints.has_verified(key));
+    fn retire_keys(&mut self, of_set_up: &[Key]) -> Vec<Key> {
+        let mut keys = self.keys.take_all(of_set_up);
+        keys.retain(|key| of_set_up.contains(key) || self.checkpoints.has_verified(key));
         keys
     }
 

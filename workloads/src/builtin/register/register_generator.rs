@@ -160,8 +160,8 @@ impl Generator for RegisterGenerator {
         Some(Deletion { read: read(), delete: invocation("write", Value::Null) })
     }
 
-    fn retire_keys(&mut self) -> Vec<Key> {
-        self.keys.take_all()
+    fn retire_keys(&mut self, of_set_up: &[Key]) -> Vec<Key> {
+        self.keys.take_all(of_set_up)
     }
 
     fn finish(&mut self) {
