@@ -304,7 +304,7 @@ impl TestSpec {
     /// coming closer then are not accused.
     pub(crate) fn convergence(&self) -> Deadline {
         Deadline {
-            wait: self.recovery,
+            wait: self.options.recovery.unwrap_or_else(|| self.target.default_convergence()),
             is_bound: self.options.recovery.is_some() || self.target.store().is_some(),
         }
     }

@@ -25,6 +25,7 @@ pub(crate) fn shape(spec: &TestSpec, tables: Tables) -> Shape {
         mode: Mode::of(&spec.promise),
         terms: terms(spec),
         convergence: spec.convergence(),
+        recovery: spec.recovery,
         distrusts_images: spec.options.allow.iter().any(|name| admits(name, STALE_IMAGE)),
         clocks_jump: Property::MovesClocks.holds_for_any(&spec.faults.kinds),
         promise: Some(spec.promise.clone()),

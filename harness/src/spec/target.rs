@@ -39,6 +39,9 @@ const CLUSTER_LAG: Duration = Duration::from_secs(30);
 const RECOVERY: Duration = Duration::from_secs(60);
 const BUNDLED_RECOVERY: Duration = Duration::from_secs(10);
 
+/// How long a lone node gets by default to show its own writes.
+const LONE_CONVERGENCE: Duration = Duration::from_secs(10);
+
 /// The assumed time for endpoints to detect a dead node.
 const SLOW: Duration = Duration::from_secs(5);
 
@@ -75,6 +78,16 @@ impl Target {
             Self::Bundled(_) => BUNDLED_RECOVERY,
             Self::Cluster(file) => RECOVERY.max(file.failover.saturating_mul(3)),
             Self::Endpoints(_) => RECOVERY,
+        }
+    }
+
+    /// How long replicas get to agree without `--recovery`. The only node that growler starts has no peer whose repair may be slow.
+    /// A stack may have peers that are no nodes.
+    pub(super) fn default_convergence(&self) -> Duration {
+        let is_lone = |file: &ClusterFile| file.nodes.len() == 1 && file.compose.is_none();
+        match self.deployment() {
+            Deployment::OneHost if self.cluster().is_some_and(is_lone) => LONE_CONVERGENCE,
+            _ => self.default_recovery(),
         }
     }
 

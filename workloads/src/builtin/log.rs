@@ -65,7 +65,7 @@ impl LogGenerator {
             rng: ChaCha8Rng::seed_from_u64(shape.seed),
             logs: (0..shape.keys.clamp(1, LOGS_MAX)).map(log).collect(),
             last_value: 0,
-            patience: shape.convergence.wait,
+            patience: shape.recovery,
             final_polls: FinalSweeps::new(),
         }
     }

@@ -28,6 +28,8 @@ pub struct Shape {
     pub terms: Terms,
     /// How long the replicas may take to agree once nothing is broken or written any more.
     pub convergence: Deadline,
+    /// How long a node may take to serve again what it has, such as a log or the index of a restored table.
+    pub recovery: Duration,
     /// Old images are known to be wrong, so more reads must make up for them.
     pub distrusts_images: bool,
     /// The clocks of its nodes are made to jump.
@@ -72,6 +74,7 @@ impl Default for Shape {
             mode: Mode::Strong,
             terms: Terms::default(),
             convergence,
+            recovery: convergence.wait,
             distrusts_images: false,
             clocks_jump: false,
             catch_up: convergence,

@@ -219,8 +219,8 @@ impl<'a> Restoration<'a> {
             match scan(self.client, self.node, &self.target, Some(INDEX.name)).await.outcome.into_result() {
                 Ok(rows) => {
                     scans += 1;
-                    let is_late = began.elapsed() >= self.workload.shape.convergence.wait
-                        && scans >= self.client.nodes();
+                    let is_late =
+                        began.elapsed() >= self.workload.shape.recovery && scans >= self.client.nodes();
                     if rows == items || is_late {
                         return Ok(rows);
                     }
