@@ -98,6 +98,9 @@ pub struct Finding {
     /// How the finding compares with the baseline. Absent if no baseline applies.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub baseline: Option<BaselineStatus>,
+    /// In `results.json` of a run with several workloads, the one whose history has the operations. Otherwise absent.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub workload: Option<String>,
 }
 
 /// How a finding compares with a baseline. Only a new one fails the run.
@@ -172,7 +175,14 @@ impl Finding {
             api_calls: Vec::new(),
             verification: Verification::NotRun,
             baseline: None,
+            workload: None,
         }
+    }
+
+    /// The index of the operation that tells when the anomaly arose: the one at fault, or else the wrong response.
+    #[must_use]
+    pub fn origin(&self) -> Option<u64> {
+        self.cause.and_then(Op::index).or(self.details.wrong).or(self.anomaly.ops.last().copied())
     }
 
     /// Adds operations, by index, to the anomaly's context, which helps a reader but proves nothing. Skips those in the proof.

@@ -13,11 +13,14 @@
 //! Events of the nodes go into the [`NodeLog`], and failures into the run's reasons. All of it becomes one [`record`]. Then
 //! [`mod@end`] reads the history back from its file, so that the checks see exactly what was stored.
 //!
+//! A run may have [`companions`]: further workloads, each of which is a run of its own that shares the first one's system and faults.
+//!
 //! A *watch* (`growler watch`) is a series of runs against a system that stays up. Each of them is called a *window*.
 //!
 //! Running out of file descriptors or disk space is an `environment` verdict, never a finding. Growler raises its open-file limit
 //! as far as the system allows, and rejects a run that could need more. A run continues if stdout or stderr is closed.
 
+mod companions;
 mod control;
 mod custom;
 mod descriptors;
@@ -58,7 +61,7 @@ use growler_results::files::run::RunFolder;
 use growler_results::files::test_file::{Phase, TestFile};
 use growler_results::history::Recorder;
 use growler_results::text::visible::without_secrets;
-use growler_results::verdict::{Reason, Verdict};
+use growler_results::verdict::{Companion, Reason, Verdict};
 pub(crate) use health::{Access, Listener, Outage, Scope};
 pub use load::{Counters, Load, Mode};
 use recording::description;
@@ -105,6 +108,17 @@ struct Run {
     custom: Option<Arc<custom::Custom>>,
     /// In a watch: this window's number, and the state that all windows share.
     window: Option<(u64, Arc<Tenancy>)>,
+    /// The runs of the other workloads, once these are set up.
+    companions: Vec<Run>,
+}
+
+/// What the runs of several workloads share.
+struct Surroundings {
+    connector: Option<Arc<Connector>>,
+    clock: RunClock,
+    interrupt: Interrupt,
+    progress: Progress,
+    node_log: NodeLog,
 }
 
 /// How the run's load and its faults went.
@@ -118,6 +132,8 @@ struct Course {
     interrupted: Option<String>,
     /// The violation that the online monitor found.
     alarm: Option<Alarm>,
+    /// Whether replicas may lag for a reason that is no fault of the system's, so that only strong final reads can be trusted.
+    trusts_only_strong_reads: bool,
     /// Whether the failure of a node ended the load.
     has_lost_node: bool,
     crash_watch: phases::CrashWatch,
@@ -211,23 +227,33 @@ impl Run {
         let relative = folder.path().strip_prefix(&spec.out).unwrap_or(folder.path());
         let reported = status_file::append(&Record::Run(relative.to_owned()));
         reported.map_err(|e| anyhow::anyhow!("cannot write the status file: {e}")).environment()?;
-        let recorder = Recorder::create(&folder.history(), move || clock.now_ns()).environment()?;
-        let exchanges = ExchangeRecorder::create(folder.path(), clock);
+        let node_log = NodeLog::new(folder.path());
+        let test = description::test_file(&spec, started);
+        let mut run =
+            Self::new(spec, test, folder, Surroundings { connector, clock, interrupt, progress, node_log })
+                .environment()?;
+
+        let Self { spec, folder, progress, test, .. } = &mut run;
         progress.say(&format!("run {}, seed {}", folder.path().display(), spec.seeds.root()));
-        let mut test = description::test_file(&spec, started);
         test.notes
             .extend(spec.faults.warnings.iter().cloned().chain(folder.latest_elsewhere()).map(Note::remark));
         for unseen in spec.unseen_bugs(&[]) {
             progress.say(&unseen);
         }
+        Ok(run)
+    }
+
+    /// Creates the history file in `folder`, which must exist.
+    fn new(spec: TestSpec, test: TestFile, folder: RunFolder, shared: Surroundings) -> anyhow::Result<Self> {
+        let Surroundings { connector, clock, interrupt, progress, node_log } = shared;
         Ok(Self {
+            recorder: Recorder::create(&folder.history(), move || clock.now_ns())?,
+            exchanges: ExchangeRecorder::create(folder.path(), clock),
             spec,
             connector,
-            node_log: NodeLog::new(folder.path()),
+            node_log,
             folder,
             clock,
-            recorder,
-            exchanges,
             interrupt,
             progress,
             test,
@@ -236,6 +262,7 @@ impl Run {
             driver: None,
             custom: None,
             window: None,
+            companions: Vec::new(),
         })
     }
 
@@ -254,7 +281,11 @@ impl Run {
             return Err(error);
         }
         let record = self.take_record();
+        let companions = self.finish_companions(&record).await;
+        Ok(self.check_and_report(record, companions).await)
+    }
 
+    async fn check_and_report(self, record: record::Record, companions: Vec<Companion>) -> Finished {
         let context = end::Context {
             exchanges: self.exchanges(),
             checks: self.driver.map(|driver| Box::new(move |promise: &str| driver.checks(promise)) as _),
@@ -262,8 +293,9 @@ impl Run {
             interrupt: self.interrupt,
             progress: self.progress,
             custom: self.custom,
+            companions,
         };
-        Ok(end::finish(context, self.folder, record).await)
+        end::finish(context, self.folder, record).await
     }
 
     fn failure_before_load(&self) -> Option<String> {

@@ -31,6 +31,7 @@ mod target;
 pub(crate) mod toml_file;
 mod values;
 mod waits;
+mod workloads;
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -70,6 +71,7 @@ pub(crate) use plan_file::WRONG_UNIT_NS;
 pub(crate) use regions::is_region;
 pub(crate) use resolve::cases::matching_cases;
 pub(crate) use resolve::check_anomalies;
+pub(crate) use resolve::companions::DEFAULT_COMPANIONS;
 pub(crate) use resolve::planner::{LONGEST, missing_crash_points};
 pub(crate) use restores::Restores;
 pub(crate) use seeds::{Seeds, any_seed};
@@ -78,6 +80,7 @@ pub(crate) use values::{
     KeyPopularity, Trimmed, duration, key_value, listed_name, number, objective, rate, with_number_advice,
 };
 pub(crate) use waits::{CATCH_UP_DEFAULT, Deadlines, TABLE_WAIT_DEFAULT, TTL_WAIT_DEFAULT};
+pub(crate) use workloads::{Companion, Workloads, rate_shares};
 
 /// The fraction of the main phase in which a random plan has some fault active.
 const COVER: f64 = 0.4;
@@ -92,6 +95,8 @@ pub(crate) struct TestSpec {
     pub(crate) target: Target,
     /// The workload that the clients run.
     pub(crate) workload: &'static Descriptor,
+    /// The workloads that run beside it.
+    pub(crate) workloads: Workloads,
     /// The user's own client. `None` means growler's DynamoDB client.
     pub(crate) client: Option<UserClient>,
     /// The model of the custom workload, once its programs have started.
@@ -253,7 +258,7 @@ impl TestSpec {
             Some(Scenarios::BuiltIn) => self.scenario_settings(Duration::ZERO).is_thorough(),
             None => false,
         };
-        is_wanted && self.target.is_ours() && !self.load.is_capped()
+        is_wanted && self.target.is_ours() && !self.load.is_capped() && !self.is_companion()
     }
 
     /// Whether a certain violation ends the load. A baseline, `--expect`, an audit and the cases of `api` need all findings.
@@ -307,13 +312,6 @@ impl TestSpec {
             wait: self.options.recovery.unwrap_or_else(|| self.target.default_convergence()),
             is_bound: self.options.recovery.is_some() || self.target.store().is_some(),
         }
-    }
-
-    /// Whether the user tests their own DynamoDB server with the command `test`, and has chosen no workload.
-    pub(crate) fn has_default_workload_on_dynamodb(&self) -> bool {
-        let names_workload = |word: &String| word.split('=').next() == Some("--workload");
-        let is_default = self.typed_command.as_ref().is_some_and(|words| !words.iter().any(names_workload));
-        is_default && self.client.is_none() && self.target.store().is_none()
     }
 
     pub(crate) fn is_leader_only(&self) -> bool {

@@ -11,8 +11,8 @@
 //! The file is sorted JSON, and an unknown key in it gets a warning. *Features* are the optional requests that a workload tries.
 //! If one stays undecided, the user may delete its entry.
 //!
-//! With `--time` or a cap, an update adds only the cases that it reaches. A later release may have more cases and rules, which a
-//! full update adds. A hazard that crashes the server enters the list `skip` after one update, and any other crashing case after
+//! A later release may have more cases and rules, which an update
+//! adds. A hazard that crashes the server enters the list `skip` after one update, and any other crashing case after
 //! two. Users may add cases to that list.
 
 mod case_rules;
@@ -22,6 +22,7 @@ mod changes;
 mod comparison;
 mod digest;
 mod failures;
+mod frequency;
 mod gate;
 mod marking;
 mod record;
@@ -31,6 +32,7 @@ pub use case_set::{expand_case_pattern, is_pattern};
 pub use changes::{Change, Changes};
 pub use digest::Digest;
 pub(crate) use digest::{TEMPLATE, left_undecided, rerun_note};
+pub use frequency::{Frequency, Occurrences, Tally};
 pub use gate::Gate;
+pub use record::Record;
 pub(crate) use record::case_outcomes;
-pub use record::{Planner, Record};

@@ -3,6 +3,7 @@
 pub mod app;
 pub mod audit;
 pub mod baseline_file;
+pub(crate) mod companion_folder;
 pub(crate) mod contents;
 mod details;
 pub mod directory;

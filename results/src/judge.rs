@@ -5,6 +5,7 @@
 //! reason. The result depends only on the input, never on a clock, a file or the machine.
 
 mod cases;
+mod companions;
 mod notes;
 mod reasons;
 mod run_checks;
@@ -24,17 +25,19 @@ pub use self::cases::single_case;
 use self::reasons::Grounds;
 use self::run_checks::RunChecks;
 use crate::analysis::objective::Assessment;
-use crate::baseline::{Gate, Record};
+use crate::baseline::{Gate, Occurrences, Record};
 use crate::files::contents::RecordedRun;
 use crate::verdict::outcomes::Outcomes;
 use crate::verdict::service::Doubt;
-use crate::verdict::{Expectations, Reason, Results, Verdict, by_kind, findings};
+use crate::verdict::{Companion, Expectations, Reason, Results, Verdict, by_kind, findings};
 
 /// What was found in a history, and which anomalies the user accepts.
 #[derive(Debug, Default)]
 pub struct Checked {
     /// What the checks found.
     pub evaluation: Evaluation,
+    /// When they found it. Empty for a history without a run.
+    pub occurrences: Occurrences,
     /// How the operations ended.
     pub outcomes: Outcomes,
     /// The figures, and the result of each objective.
@@ -43,6 +46,8 @@ pub struct Checked {
     pub expectations: Expectations,
     /// The steps that did not finish. They are not stored with the run, because another `growler check` can repeat them.
     pub unfinished: Vec<Reason>,
+    /// The results of the workloads that ran beside this one.
+    pub companions: Vec<Companion>,
 }
 
 /// The findings of a history and its run, each with its standing.
@@ -82,7 +87,8 @@ fn baseline_of<'r>(checked: &Checked, run: Option<&'r RecordedRun>) -> Option<&'
 impl<'c> Judgement<'c> {
     fn of(checked: &'c Checked, assessment: &'c Assessment, run: Option<&RecordedRun>) -> Self {
         let Checked { expectations, outcomes, .. } = checked;
-        let baseline = baseline_of(checked, run);
+        let gate = baseline_of(checked, run).map(|gate| gate.without_risen(&checked.occurrences));
+        let baseline = gate.as_deref();
         let run_checks = RunChecks::of(checked, run, baseline);
         let mut evaluation = run_checks.extend(checked, assessment, run);
         let mut notes = notes::of_checks(checked, &evaluation, &run_checks, run);
@@ -93,7 +99,8 @@ impl<'c> Judgement<'c> {
         // `observed` is taken first, because shortening drops findings.
         let mut features = run.map(|run| run.test.features.clone()).unwrap_or_default();
         features.extend(features_of(&evaluation).clone());
-        let mut observed = run.map(|_| Record::of(&evaluation, &features)).unwrap_or_default();
+        let mut observed =
+            run.map(|_| Record::of(&evaluation, &features).counted(&checked.occurrences)).unwrap_or_default();
         evaluation.reports.values_mut().for_each(findings::shorten);
         let permits = |name: &str| expectations.permit(name);
         let changes = baseline.map(|gate| gate.compare(&mut evaluation, &mut observed, &features, &permits));
@@ -140,6 +147,8 @@ impl<'c> Judgement<'c> {
             performance: assessment.performance().cloned(),
             objectives: assessment.evaluations.clone(),
             observed,
+            workload: None,
+            companions: Vec::new(),
         };
         Self { checked, assessment, run_checks, grounds, results, if_quiet: None, late: Vec::new() }
     }
@@ -150,11 +159,10 @@ impl<'c> Judgement<'c> {
     pub fn results(&self, run: Option<&RecordedRun>) -> Results {
         let (judgement, mut reasons) = self.despite_busy_machine(run);
         reasons.extend(self.late.iter().cloned());
-        let verdict = Verdict::of(&reasons);
-        let is_outranked =
-            |other: &Verdict| *other != verdict && reasons.iter().any(|reason| reason.verdict == *other);
+        let (verdict, also) = Verdict::with_outranked(&reasons);
 
-        let error = judgement.error_behind(run).filter(|_| verdict != Verdict::Pass);
+        let has_own_reason = reasons.iter().any(|reason| reason.workload.is_none());
+        let error = judgement.error_behind(run).filter(|_| has_own_reason);
         let mut notes = Vec::from_iter(error.map(|error| Note::remark(error.quotation())));
         notes.extend(run.into_iter().flat_map(notes::of_run));
         notes.extend(judgement.results.notes.iter().cloned());
@@ -164,9 +172,9 @@ impl<'c> Judgement<'c> {
         let shares = tallies.iter().map(|(&kind, tally)| (kind.to_owned(), tally.share())).collect_tree();
         let intervals = tallies.iter().map(|(&kind, tally)| (kind.to_owned(), tally.interval()));
         let allowed = tallies.keys().filter(|kind| self.checked.expectations.permit(shows_as(kind)));
-        Results {
+        let results = Results {
             verdict,
-            also: Verdict::ALL.into_iter().filter(is_outranked).collect(),
+            also,
             reasons,
             notes,
             sensitivity: (!details.is_empty()).then_some(shares),
@@ -174,7 +182,8 @@ impl<'c> Judgement<'c> {
             sensitivity_intervals: intervals.collect_tree(),
             sensitivity_details: details.clone(),
             ..judgement.results.clone()
-        }
+        };
+        companions::joined(results, &self.checked.companions, run)
     }
 
     /// The judgement that counts, with its reasons. A busy machine makes a missed figure undecided, and so the run vacuous. That

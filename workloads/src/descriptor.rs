@@ -132,6 +132,16 @@ impl Descriptor {
         }
     }
 
+    /// Whether it can run beside other workloads. Those that cannot may crash the server, or need other faults or targets.
+    #[must_use]
+    pub fn can_share_a_run(&self) -> bool {
+        use TableKind::{Indexed, Plain, Streamed};
+        match self.tables() {
+            Some(kind) => matches!(kind, Plain { .. } | Indexed | Streamed),
+            None => self.external.is_some(),
+        }
+    }
+
     /// Whether the bundled store needs an archive for it.
     #[must_use]
     pub fn needs_archive(&self) -> bool {

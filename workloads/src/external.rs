@@ -114,7 +114,7 @@ impl ExternalWorkload {
     pub fn probe(&self, service: Service, key: String) -> Call {
         let write = |f, key| Call::new(f, Some(key), json!(1), Returns::Nothing);
         let read = |f, key, returns| Call::new(f, Some(key), Value::Null, returns);
-        match (self.object, service) {
+        let call = match (self.object, service) {
             (Object::Transactions { lists: true }, Service::Write) => {
                 self.transaction(json!([["append", key, 1]]))
             }
@@ -133,14 +133,15 @@ impl ExternalWorkload {
             (Object::Set, _) => read("members", key, Returns::Members),
             (Object::Accounts, _) => Call::new("balances", None, json!([key]), Returns::Balances),
             (Object::Register | Object::Counter, _) => read("read", key, Returns::Integer),
-        }
+        };
+        call.prefixed(self.key_prefix())
     }
 
     /// The call that deletes the key of a probe's write. None unless the workload is of registers.
     #[must_use]
     pub fn probe_deletion(&self, key: String) -> Option<Call> {
         matches!(self.object, Object::Register)
-            .then(|| Call::new(DELETE, Some(key), Value::Null, Returns::Nothing))
+            .then(|| Call::new(DELETE, Some(key), Value::Null, Returns::Nothing).prefixed(self.key_prefix()))
     }
 
     /// The call that carries out `op`. None if the protocol cannot express it.
@@ -179,7 +180,7 @@ impl ExternalWorkload {
             (_, "txn") => self.transaction(op.value.clone()),
             _ => return None,
         };
-        Some(call.checked())
+        Some(call.checked().prefixed(self.key_prefix()))
     }
 
     /// What the history records for the client's reply to `op`.
@@ -195,9 +196,34 @@ impl ExternalWorkload {
             Reply::Ok(None) => op.value.clone(),
             Reply::Ok(Some(Value::Null)) if matches!(self.object, Object::Counter) => json!(0),
             Reply::Ok(Some(offset)) if op.f == "append" => json!([offset, op.value]),
-            Reply::Ok(Some(result)) => result,
+            Reply::Ok(Some(result)) => self.without_prefix(result),
         };
         completion(EventType::Ok, value, None)
+    }
+
+    /// What begins each key that the client sees. It separates the workloads of a run, even if the client ignores their `name`.
+    fn key_prefix(&self) -> &str {
+        &self.shape.tables.prefix
+    }
+
+    /// A result with the keys that the history has.
+    fn without_prefix(&self, mut result: Value) -> Value {
+        let bare = |key: &str| key.strip_prefix(self.key_prefix()).unwrap_or(key).to_owned();
+        match (self.object, &mut result) {
+            (Object::Accounts, Value::Object(balances)) => {
+                *balances =
+                    std::mem::take(balances).into_iter().map(|(key, all)| (bare(&key), all)).collect();
+            }
+            (Object::Transactions { .. }, Value::Array(steps)) => {
+                for key in steps.iter_mut().filter_map(|step| step.get_mut(1)) {
+                    if let Value::String(text) = key {
+                        *text = bare(text);
+                    }
+                }
+            }
+            _ => (),
+        }
+        result
     }
 
     fn transaction(&self, steps: Value) -> Call {

@@ -39,14 +39,16 @@ pub(super) fn complete_all(report: &mut Report, setting: Setting<'_, '_>) {
     for finding in &mut unlisted {
         *finding.details = details_of(finding, setting, false);
     }
-    note_unlisted(&mut report.findings, unlisted);
+    note_unlisted(report, unlisted);
 }
 
 /// Records the indexes of the unlisted findings' wrong responses in the first listed finding of the same name, together with
 /// those that listed findings already hold. They are sorted, and only the first `KEPT` remain.
-pub(super) fn note_unlisted(listed: &mut [Finding], unlisted: Vec<Finding>) {
+pub(super) fn note_unlisted(report: &mut Report, unlisted: Vec<Finding>) {
+    let listed = &mut report.findings;
     let mut responses: BTreeMap<String, Vec<u64>> = BTreeMap::new();
     for mut finding in unlisted {
+        report.unlisted_origins.entry(finding.name().to_owned()).or_default().extend(finding.origin());
         let of_name = responses.entry(finding.name().to_owned()).or_default();
         of_name.extend(marked_response(&finding));
         of_name.append(&mut finding.details.unlisted);

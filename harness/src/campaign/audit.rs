@@ -1,10 +1,10 @@
 //! `growler audit`: which of DynamoDB's guarantees does a system keep?
 //!
-//! An audit is a suite ([`crate::campaign::suite`]) with one run for each guarantee. [`growler_workloads::audit`] lists the guarantees and
+//! An audit is a suite ([`crate::campaign::suite`]) with one run for each guarantee, or for each group of them. [`growler_workloads::audit`] lists the guarantees and
 //! decides which of them a finding breaks. [`evaluate`] decides how each run counts and records that in the suite, so the
 //! audit and its suite have one verdict.
 //!
-//! On nodes that growler runs, five workloads go first and pursue their [`goals`]. The other runs are short, with timed faults.
+//! On nodes that growler runs, the workloads that can share a run go first, in [`groups`]. The other runs have timed faults.
 //!
 //! On an endpoint or a cluster, `api` runs last and alone, because a request may crash the server. Before its load, `ttl`
 //! waits until the server deletes an expired item. The other runs go ahead during that wait, except on a cluster that
@@ -17,7 +17,7 @@
 mod baseline;
 mod budget;
 mod expectation;
-pub(crate) mod goals;
+mod groups;
 mod outcome;
 mod plan;
 mod run_options;
@@ -32,9 +32,10 @@ use growler_results::files::audit::{Answer, Asked, Audit};
 use growler_results::files::baseline_file::BaselineFile;
 use growler_results::files::suite::{Run, SuiteFile};
 use growler_results::verdict::Verdict;
-use growler_workloads::audit::Guarantee;
+use itertools::Itertools;
 
 pub(crate) use baseline::forget_unoffered;
+use groups::JOINER;
 use outcome::Outcome;
 pub(crate) use plan::{ApiCases, Overlap, Plan};
 pub(crate) use run_options::RunOptions;
@@ -49,33 +50,24 @@ pub(crate) fn evaluate(
     selection: &Selection,
     given: Option<&BaselineFile>,
 ) -> Audit {
-    let read = |guarantee: &'static Guarantee| {
-        let row = suite.rows.iter().find(|row| row.name == guarantee.workload);
-        Outcome::read(guarantee, row.and_then(|row| row.runs.first()).cloned().unwrap_or_default(), directory)
-    };
-    let outcomes: Vec<_> = selection.guarantees().into_iter().map(read).collect();
+    let outcomes = Outcome::read_all(suite, selection, directory);
     let findings = outcome::findings(&outcomes);
-    let mut rows = Vec::new();
+    for position in outcomes.iter().filter_map(|outcome| outcome.row) {
+        suite.rows[position].runs.iter_mut().for_each(|run| run.counts_as = None);
+    }
+    let mut rows: Vec<(Asked, Verdict)> = Vec::new();
     for outcome in &outcomes {
-        let mut row = summary::row(outcome, &findings);
-        let mut verdict = outcome.verdict(&findings);
-        if let Some(missing) =
-            outcome.missing_races().filter(|_| selection.requires_races && row.answer == Answer::Kept)
-        {
-            row.answer = Answer::NotShown;
-            row.reasons = vec![missing];
-            verdict = verdict.combine(Verdict::Vacuous);
+        let (row, verdict) = decide(outcome, &findings, selection);
+        record(suite, outcome, &row, verdict, given.is_some());
+        // `register` runs in every group, and its worst run counts.
+        match rows.iter_mut().find(|(known, _)| known.workload == row.workload) {
+            Some(known) if known.1.combine(verdict) != known.1 => *known = (row, verdict),
+            Some(_) => (),
+            None => rows.push((row, verdict)),
         }
-        let is_undecided =
-            matches!(verdict, Verdict::Unknown | Verdict::Vacuous | Verdict::Environment | Verdict::Usage);
-        // Nobody asked for an optional guarantee, so leaving it undecided is no failure.
-        if verdict == Verdict::Pass || (is_undecided && selection.is_optional(&row.workload)) {
-            verdict = expectation::enforce(&mut row, selection, outcome.changes());
-        }
-        record(suite, &row, verdict, given.is_some());
-        rows.push(row);
     }
     let (verdict, reasons) = conclude(suite, &rows);
+    let rows = rows.into_iter().map(|(row, _)| row).collect();
     let (started, command) = (suite.started.clone(), suite.command.clone());
     let mut audit = Audit::new(verdict, target, started, command, rows);
     audit.causes = summary::causes(&findings, &audit.promises);
@@ -106,6 +98,26 @@ pub(crate) fn evaluate(
     audit
 }
 
+/// The result for the guarantee of one outcome, and the verdict that it counts as.
+fn decide(outcome: &Outcome, findings: &[outcome::Finding<'_>], selection: &Selection) -> (Asked, Verdict) {
+    let mut row = summary::row(outcome, findings);
+    let mut verdict = outcome.verdict(findings);
+    if let Some(missing) =
+        outcome.missing_races().filter(|_| selection.requires_races && row.answer == Answer::Kept)
+    {
+        row.answer = Answer::NotShown;
+        row.reasons = vec![missing];
+        verdict = verdict.combine(Verdict::Vacuous);
+    }
+    let is_undecided =
+        matches!(verdict, Verdict::Unknown | Verdict::Vacuous | Verdict::Environment | Verdict::Usage);
+    // Nobody asked for an optional guarantee, so leaving it undecided is no failure.
+    if verdict == Verdict::Pass || (is_undecided && selection.is_optional(&row.workload)) {
+        verdict = expectation::enforce(&mut row, selection, outcome.changes());
+    }
+    (row, verdict)
+}
+
 /// After a violation under `--fail-fast`, removes the runs that it cut short or kept from starting. Returns their workloads.
 pub(crate) fn drop_unreached(suite: &mut SuiteFile, selection: &mut Selection) -> Vec<String> {
     let mut runs = suite.rows.iter().flat_map(|row| &row.runs);
@@ -120,36 +132,45 @@ pub(crate) fn drop_unreached(suite: &mut SuiteFile, selection: &mut Selection) -
         matches!(run.verdict, None | Some(Verdict::Interrupted)) && !has_trouble
     };
     let unreached = suite.rows.extract_if(.., |row| row.runs.iter().all(is_unreached));
-    let workloads = Vec::from_iter(unreached.map(|row| row.name));
+    let names = Vec::from_iter(unreached.map(|row| row.name));
+    let has_run =
+        |workload: &&str| suite.rows.iter().any(|row| row.name.split(JOINER).any(|one| one == *workload));
+    let workloads = names.iter().flat_map(|name| name.split(JOINER)).filter(|workload| !has_run(workload));
+    let workloads = Vec::from_iter(workloads.unique().map(str::to_owned));
     selection.skip.extend_from_slice(&workloads);
     workloads
 }
 
-/// Records in the suite how the run of a guarantee counts.
-fn record(suite: &mut SuiteFile, result: &Asked, verdict: Verdict, has_baseline: bool) {
-    for row in suite.rows.iter_mut().filter(|row| row.name == result.workload) {
-        // A run that was never started counts as nothing: the suite reports the interruption.
-        for run in row.runs.iter_mut().filter(|run| run.verdict.is_some()) {
-            // A run that fails its baseline says best why.
-            let mut later = result.reasons.clone();
-            if !has_baseline || run.verdict != Some(verdict) {
-                std::mem::swap(&mut run.reasons, &mut later);
-            }
-            later.retain(|reason| !run.reasons.contains(reason));
-            run.reasons.extend(later);
-            run.counts_as = Some(verdict);
-            row.verdict = Some(verdict);
+/// Records in the suite how the run of a guarantee counts. That of a group counts as the worst of its guarantees.
+fn record(suite: &mut SuiteFile, outcome: &Outcome, result: &Asked, verdict: Verdict, has_baseline: bool) {
+    let Some(row) = outcome.row.map(|position| &mut suite.rows[position]) else { return };
+    // A run that was never started counts as nothing: the suite reports the interruption.
+    for run in row.runs.iter_mut().filter(|run| run.verdict.is_some()) {
+        let is_group = row.name.contains(JOINER);
+        let mut later = result.reasons.clone();
+        if is_group {
+            later = later.iter().map(|reason| format!("{}: {reason}", result.workload)).collect();
+        } else if !has_baseline || run.verdict != Some(verdict) {
+            // Otherwise the run has failed its baseline, and says best why.
+            std::mem::swap(&mut run.reasons, &mut later);
         }
+        later.retain(|reason| !run.reasons.contains(reason));
+        if !is_group || verdict != Verdict::Pass {
+            run.reasons.extend(later);
+        }
+        run.counts_as = Some(run.counts_as.map_or(verdict, |known| known.combine(verdict)));
+        row.verdict = run.counts_as;
     }
 }
 
-/// Decides the suite's verdict, and returns it with the audit's reasons.
-fn conclude(suite: &mut SuiteFile, rows: &[Asked]) -> (Verdict, Vec<String>) {
+/// Decides the suite's verdict, and returns it with the audit's reasons. `decided` has each guarantee, and how it counts.
+fn conclude(suite: &mut SuiteFile, decided: &[(Asked, Verdict)]) -> (Verdict, Vec<String>) {
     suite.conclude();
     let mut verdict = suite.verdict.unwrap_or(Verdict::Internal);
+    let rows = &Vec::from_iter(decided.iter().map(|(row, _)| row.clone()));
     let counts_as = |row: &Asked| {
-        let run = suite.rows.iter().find(|run| run.name == row.workload);
-        run.and_then(|run| run.verdict).unwrap_or(Verdict::Interrupted)
+        let found = decided.iter().find(|(known, _)| known.workload == row.workload);
+        found.map_or(Verdict::Interrupted, |(_, verdict)| *verdict)
     };
     let mut reasons = summary::reasons(rows, counts_as);
     if verdict == Verdict::Pass && !rows.iter().any(|row| matches!(row.answer, Answer::Kept | Answer::Broken))

@@ -1,23 +1,23 @@
 //! Updates a baseline (a file of known defects) from a run's results, and builds the command that reruns one case.
 //!
 //! A *case* is a short sequence of requests that the workload `api` sends as one test, and the *sweep* is the fixed list of
-//! cases. The *gate* compares a run with its baseline. The *planner* is how faults are scheduled: at random times, or by
-//! scenarios, which react to the cluster.
+//! cases. The *gate* compares a run with its baseline.
 
 use std::collections::BTreeSet;
 use std::path::Path;
 
 use growler_checker::finding::facts::api::ApiFacts;
 use growler_checker::finding::{Facts, Finding};
-use growler_results::baseline::{Gate, Planner, Record};
+use growler_results::baseline::{Gate, Record};
 use growler_results::files::baseline_file::BaselineFile;
 use growler_results::files::run::RunError;
 use growler_results::files::test_file::command_line;
 use growler_results::judge::single_case;
+use growler_results::verdict::Omission;
 use growler_results::{Results, TestFile, Verdict};
 use growler_workloads::builtin::api::is_hazard;
 
-use crate::spec::{Arguments, PLAN_SCENARIOS, sweep_of};
+use crate::spec::{Arguments, sweep_of};
 
 /// The options that concern a whole run, and are removed from the command that reruns a single case.
 #[rustfmt::skip]
@@ -35,33 +35,21 @@ pub(crate) fn update(
     results: &Results,
 ) -> Result<(), RunError> {
     if results.verdict != Verdict::Pass {
-        return record_crashes(path, gate, test, results);
+        return record_crashes(path, gate, results);
     }
 
     let sweep = sweep_of(&gate.workload);
     BaselineFile::update(path, |file| {
         let record = file.workloads.entry(gate.workload.clone()).or_default();
-        record.planner = planner_to_record(record.planner, test);
         record.retain_outcomes(|id| sweep.contains(id));
         record.absorb(&results.observed);
         renew_despite_hazards(record, &results.observed);
         skip_remaining_hazards(record, &results.observed, &sweep);
+        file.workloads
+            .retain(|name, _| !test.omitted_workloads.get(name).is_some_and(Omission::is_regression));
     })?;
     gate.written = true;
     Ok(())
-}
-
-/// The planner to store in the baseline: the `earlier` one, or the run's if there is none or `--plan` was given. So an update
-/// whose spending cap implied a random plan does not impose that on later runs. `None` if the baseline records no planner.
-pub(crate) fn planner_to_record(earlier: Option<Planner>, test: &TestFile) -> Option<Planner> {
-    if test.baseline.as_ref().is_some_and(|gate| gate.is_older) {
-        return None;
-    }
-    if earlier.is_some() && !Arguments::recorded(test).is_ok_and(|arguments| arguments.has("plan")) {
-        return earlier;
-    }
-    let has_scenarios = test.options.get("planner").is_some_and(|planner| planner == PLAN_SCENARIOS);
-    Some(if has_scenarios { Planner::Scenarios } else { Planner::Random })
 }
 
 /// Adopts the run's revision of the rules if it checked every case again, apart from hazards. An update usually withholds
@@ -83,7 +71,7 @@ fn skip_remaining_hazards(record: &mut Record, observed: &Record, sweep: &BTreeS
 
 /// Records in the baseline at `path` the cases that crashed the server, or may have, so that later runs can avoid them and pass.
 /// Does nothing if there are none, or if the run was interrupted.
-fn record_crashes(path: &Path, gate: &Gate, test: &TestFile, results: &Results) -> Result<(), RunError> {
+fn record_crashes(path: &Path, gate: &Gate, results: &Results) -> Result<(), RunError> {
     let observed = &results.observed;
     let has_lost_server = !observed.skip.is_empty() || !observed.suspects.is_empty();
     // Ctrl-C may have stopped the server too.
@@ -93,7 +81,6 @@ fn record_crashes(path: &Path, gate: &Gate, test: &TestFile, results: &Results) 
 
     BaselineFile::update(path, |file| {
         let record = file.workloads.entry(gate.workload.clone()).or_default();
-        record.planner = planner_to_record(record.planner, test);
         record.absorb_crashes(observed);
     })
 }

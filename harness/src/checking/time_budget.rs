@@ -64,9 +64,11 @@ impl Pace {
         }
     }
 
-    /// The deadline for measuring sensitivity. It leaves a tenth of the time for the report.
-    pub(crate) fn measured_by(&self) -> Instant {
-        self.began + self.allowed / 10 * 9
+    /// The deadline for measuring sensitivity. It leaves a tenth of the time for the report, and takes one of so many `parts` of what
+    /// remains.
+    pub(crate) fn measured_by(&self, parts: u32) -> Instant {
+        let now = Instant::now();
+        now + (self.began + self.allowed / 10 * 9).saturating_duration_since(now) / parts
     }
 }
 

@@ -5,7 +5,6 @@ use std::time::Duration;
 
 use anyhow::Context;
 use clap::Args;
-use growler_results::files::baseline_file::BaselineFile;
 use growler_results::files::schema::Versioned;
 use growler_results::verdict::Verdict;
 use serde_json::json;
@@ -45,7 +44,7 @@ pub(crate) struct AuditCommand {
     #[arg(long, value_name = "NAME", conflicts_with_all = ["endpoint", "cluster"])]
     bug: Option<String>,
 
-    /// Time for load and checking, over all workloads; waits come on top [default: 5m, or up to 15m on nodes that growler runs]
+    /// Time for load and checking, over all workloads; waits come on top [default: 5m, or up to 10m on nodes that growler runs]
     #[arg(long, value_parser = duration, value_name = "TIME")]
     time: Option<Duration>,
 
@@ -95,23 +94,16 @@ impl AuditCommand {
         self.add_own_options(plan.peak());
         let left_out = plan.leave_out(&mut self.selection, &self.options, self.seed);
         self.selection.check().usage()?;
-        let plan =
-            Plan::new(self.selection.guarantees(), self.time, overlap).with_baseline(self.known.clone());
-        let mut plan = plan.with_cases(self.api_cases());
-        let is_ours = cluster.as_ref().is_some_and(ClusterFile::is_ours);
-        let kept_short_by = self.keeps_runs_short(given.as_ref());
-        if is_ours && kept_short_by.is_none() {
-            plan = plan.pursuing_goals();
-        }
+        let plan = if cluster.as_ref().is_some_and(ClusterFile::is_ours) {
+            Plan::in_groups(&self.selection.guarantees(), self.time, overlap)
+        } else {
+            Plan::new(self.selection.guarantees(), self.time, overlap)
+        };
+        let plan = plan.with_baseline(self.known.clone()).with_cases(self.api_cases());
 
         let (mut suite, mut limits, shortfall) = plan.suite(&self.options, self.seed).usage()?;
         suite.fails_fast = self.fail_fast;
         self.selection.requires_races = self.time.is_none() && self.rate.is_none() && !self.options.has_cap();
-        if let Some(cause) = kept_short_by.filter(|_| is_ours && !self.options.has_plan()) {
-            limits.push(format!(
-                "faults come by the clock, not from scenarios, because of {cause}; --plan scenarios finds more bugs of failover"
-            ));
-        }
         limits.extend(left_out.iter().map(|(name, why)| format!("{name} is left out: {why}")));
         let mut preview = limits.clone();
         if self.dry_run || self.allow_remote {
@@ -173,23 +165,10 @@ impl AuditCommand {
         }
     }
 
-    /// Names the first option or baseline, if any, that restricts the audit to short runs with faults on a timer, instead of
-    /// runs of fault scenarios.
-    fn keeps_runs_short(&self, baseline: Option<&BaselineFile>) -> Option<&'static str> {
-        let causes = [
-            (self.time.is_some(), "--time"),
-            (self.options.has_plan(), "--plan"),
-            (self.options.has_cap(), "a cap"),
-            (baseline.is_some_and(audit::goals::keeps_timed_faults), "the baseline"),
-        ];
-        causes.into_iter().find_map(|(applies, cause)| applies.then_some(cause))
-    }
-
-    /// The test cases that the run of the `api` workload must finish: those of `--case`, else `OfUpdate` for a baseline update
-    /// without `--time`, with which that run itself decides whether to run all cases. Otherwise `None`.
+    /// The test cases that the run of the `api` workload must finish: those of `--case`, else `OfUpdate` for a baseline update.
+    /// Otherwise `None`.
     fn api_cases(&self) -> Option<ApiCases> {
-        let is_whole_update = self.known.baseline_update && self.time.is_none();
-        self.case.clone().map(ApiCases::Pattern).or(is_whole_update.then_some(ApiCases::OfUpdate))
+        self.case.clone().map(ApiCases::Pattern).or(self.known.baseline_update.then_some(ApiCases::OfUpdate))
     }
 
     /// Writes the audit's files, prints its summary (or `audit.json`, with `--json`), and returns its verdict.

@@ -4,6 +4,7 @@
 //! whole verdict again: the checks are repeated, and everything else comes from its files ([`RecordedRun`]). `--model`
 //! and `--promise` change only the checks.
 
+mod companions;
 mod completions;
 mod initial;
 mod objectives;
@@ -55,7 +56,7 @@ use crate::terminal::say;
 const LATE: &str = "the check ran out of time; raise --check-time";
 
 /// Options of `growler check`.
-#[derive(Debug, Args)]
+#[derive(Debug, Clone, Args)]
 pub(crate) struct CheckCommand {
     /// The directory of a run, a suite or an audit, or a history file in any supported format, plain or zstd-compressed
     #[arg(value_name = "HISTORY")]
@@ -192,7 +193,7 @@ impl CheckCommand {
         run: Option<&'static RecordedRun>,
         memory: &'static MemoryLimit,
     ) -> Result<(Results, Option<Loaded>), CommandError> {
-        let (history, checked) = match memory.run(move || self.prepare(run, memory)) {
+        let (history, mut checked) = match memory.run(move || self.prepare(run, memory)) {
             Ok(prepared) => {
                 let prepared = prepared?;
                 (Some(prepared.loaded), self.check(prepared, run, memory)?)
@@ -203,6 +204,7 @@ impl CheckCommand {
             return Err(anyhow::anyhow!(why)).environment();
         }
 
+        run.map_or(Ok(()), |run| self.add_companions(&mut checked, run, memory))?;
         let mut judgement = judge_findings(&checked, run);
         let results_of = |judgement: &Judgement<'_>| {
             let mut results = judgement.results(run);
@@ -463,11 +465,12 @@ impl CheckCommand {
             evaluation.remarks.push(Note::remark(completions::NOTE));
         }
         Ok(Checked {
+            occurrences: run.map(|run| run.occurrences(&evaluation, loaded.operations())).unwrap_or_default(),
             outcomes: loaded.recording.outcomes.clone(),
             evaluation,
             assessment,
             expectations: self.expectations(run),
-            unfinished: Vec::new(),
+            ..Checked::default()
         })
     }
 

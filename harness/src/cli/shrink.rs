@@ -31,6 +31,20 @@ pub(crate) struct ShrinkCommand {
 
 impl ShrinkCommand {
     pub(crate) fn run(self) -> Result<Verdict, CommandError> {
+        let began = Instant::now();
+        let (mut original, anomaly) = self.read()?;
+        let mut has_fallback = original.narrow_to_workload(&anomaly)?;
+        loop {
+            if let Some(verdict) = self.search(original, &anomaly, began, has_fallback)? {
+                return Ok(verdict);
+            }
+            say(&format!("{anomaly} did not show in its workload alone, so all workloads run"));
+            (original, has_fallback) = (self.read()?.0, false);
+        }
+    }
+
+    /// The run to shrink, and the anomaly to look for.
+    fn read(&self) -> Result<(Original, String), CommandError> {
         let mut original = Original::read(&self.source)?;
         let Some(anomaly) = original.anomaly.clone() else {
             let why = "the run recorded no anomaly, or only allowed ones, so there is nothing to shrink";
@@ -42,22 +56,52 @@ impl ShrinkCommand {
             return Err(anyhow!(why)).usage();
         }
         original.expect_nothing();
-        let (began, findings) = (Instant::now(), original.finding_times(&anomaly));
+        Ok((original, anomaly))
+    }
+
+    /// Searches for what is left of the budget since `began`, and prints the result. If `original` does not reproduce and there
+    /// is another to try (`has_fallback`), it prints nothing and returns `None`.
+    fn search(
+        &self,
+        original: Original,
+        anomaly: &str,
+        began: Instant,
+        has_fallback: bool,
+    ) -> Result<Option<Verdict>, CommandError> {
+        let findings = original.finding_times(anomaly);
         let session = Session::begin(original, &self.source.out, "shrink")?;
         let first = &session.original.candidate;
         // Print this even with `--quiet`, since the recorded options may be somebody else's.
         warn(&format!("shrinking: {}", command_line(&session.command(first)?)));
         say(&format!("looking for {anomaly}, from {}, for up to {:?}", first.describe(), self.limits.budget));
 
-        let mut trials = Trials::new(&session, &anomaly);
-        let shrunk = shrink(first, &findings, self.limits, &mut trials);
+        let mut trials = Trials::new(&session, anomaly);
+        let limits = Limits { budget: self.limits.budget.saturating_sub(began.elapsed()), ..self.limits };
+        let shrunk = shrink(first, &findings, limits, &mut trials);
+        if has_fallback && shrunk.best.is_none() && shrunk.stop == Stop::Finished && trials.failure.is_none()
+        {
+            session.discard();
+            return Ok(None);
+        }
+        self.report(&session, &shrunk, &mut trials, anomaly, began).map(Some)
+    }
+
+    fn report(
+        &self,
+        session: &Session,
+        shrunk: &Shrunk,
+        trials: &mut Trials<'_>,
+        anomaly: &str,
+        began: Instant,
+    ) -> Result<Verdict, CommandError> {
+        let first = &session.original.candidate;
         let example = trials.example();
         if let Some(Err(error)) =
-            example.as_ref().map(|run| FailureRate::new(&anomaly, shrunk.fresh).write(run.as_ref()))
+            example.as_ref().map(|run| FailureRate::new(anomaly, shrunk.fresh).write(run.as_ref()))
         {
             warn(&format!("warning: {error:#}"));
         }
-        let (verdict, outcome) = conclusion(&shrunk, &trials, &anomaly);
+        let (verdict, outcome) = conclusion(shrunk, trials, anomaly);
         let command = shrunk.best.as_ref().map(|best| session.command(best)).transpose()?;
         if command.is_none() {
             session.discard();

@@ -16,7 +16,8 @@ use crate::interrupt::Interrupt;
 
 pub(crate) struct Control {
     early_end: EarlyEnd,
-    watcher: Option<Watcher>,
+    /// One for each workload, or none.
+    watchers: Vec<Watcher>,
     workers: watch::Sender<Mode>,
     nemesis: watch::Sender<bool>,
 }
@@ -43,25 +44,25 @@ impl EarlyEnd {
 }
 
 impl Control {
-    /// Creates the controls of a run. With `watching`, it also starts the thread of the online monitor.
+    /// Creates the controls of a run. It also starts the thread of an online monitor for each of `watching`.
     pub(crate) fn new(
         interrupt: Interrupt,
-        watching: Option<Watching>,
+        watching: Vec<Watching>,
         fails_fast: bool,
     ) -> std::io::Result<Self> {
-        let watcher = watching.map(Watcher::start).transpose()?;
-        let signal = watcher.as_ref().filter(|_| fails_fast).map_or_else(AlarmSignal::never, Watcher::signal);
+        let watchers = watching.into_iter().map(Watcher::start).collect::<std::io::Result<Vec<_>>>()?;
+        let signal = AlarmSignal::of(if fails_fast { &watchers } else { &[] });
         Ok(Self {
             early_end: EarlyEnd { interrupt, signal, has_lost_node: Arc::default() },
-            watcher,
+            watchers,
             workers: watch::Sender::new(Mode::Go),
             nemesis: watch::Sender::new(false),
         })
     }
 
-    /// The queue through which the load passes history events to the online monitor. `None` without a monitor.
-    pub(crate) fn feed(&self) -> Option<Arc<EventFeed>> {
-        self.watcher.as_ref().map(Watcher::feed)
+    /// The queue through which the load at this position passes history events to its online monitor. `None` without one.
+    pub(crate) fn feed(&self, lane: usize) -> Option<Arc<EventFeed>> {
+        self.watchers.get(lane).map(Watcher::feed)
     }
 
     pub(crate) fn mode(&self) -> watch::Receiver<Mode> {
@@ -92,7 +93,7 @@ impl Control {
 
     /// The violation that has become certain, if one has.
     pub(crate) fn alarm(&self) -> Option<Alarm> {
-        self.watcher.as_ref()?.signal().alarm()
+        AlarmSignal::of(&self.watchers).alarm()
     }
 
     /// Ends the run at once, because a node has crashed.
@@ -102,14 +103,11 @@ impl Control {
 
     /// Stops the online monitor. Call it before the final reads, because an incomplete set of them proves nothing.
     pub(crate) fn stop_monitoring(&self) {
-        self.watcher.iter().for_each(Watcher::stop);
+        self.watchers.iter().for_each(Watcher::stop);
     }
 
-    /// Waits for the online monitor and returns its result. No event may be recorded after this.
-    pub(crate) async fn finish(self) -> Watched {
-        match self.watcher {
-            Some(watcher) => watcher.finish().await,
-            None => Watched::default(),
-        }
+    /// Waits for the online monitors and returns their results. No event may be recorded after this.
+    pub(crate) async fn finish(self) -> Vec<Watched> {
+        futures_util::future::join_all(self.watchers.into_iter().map(Watcher::finish)).await
     }
 }

@@ -95,6 +95,8 @@ struct Load {
     burst: u64,
     /// The extra clients of the fault `surge` and of the workload `noisy-neighbour`.
     extra: u64,
+    /// The workers of the other workloads, and their clients for bursts at each node.
+    companions: u64,
     /// The read-only clients, each of which stays with its node.
     readers: u64,
     /// Whether each worker may start an external client for every node.
@@ -120,6 +122,7 @@ impl Load {
             given_up: longest_hold(plan).as_millis().div_ceil(timeout) as u64,
             burst: burst::Settings::of(spec).per_node() as u64,
             extra: burst::Settings::of(spec).others as u64,
+            companions: spec.companions().iter().map(clients_of_companion).sum(),
             readers: burst::Settings::of(spec).readers as u64,
             follows_leader: spec.is_leader_only(),
         }
@@ -145,6 +148,10 @@ impl Load {
         if self.extra > 0 {
             parts.push(("surges and noise".to_owned(), self.extra * nodes * sides));
         }
+        if self.companions > 0 {
+            let processes = if self.external { PER_CLIENT_PROCESS } else { 0 };
+            parts.push(("the other workloads".to_owned(), self.companions * nodes * (sides + processes)));
+        }
         if self.readers > 0 {
             parts.push(("read-only clients".to_owned(), self.readers * sides));
         }
@@ -169,7 +176,12 @@ impl Load {
     fn node(self) -> u64 {
         let Self { clients, nodes, probed, given_up, .. } = self;
         let probes = probed * SERVICES + u64::from(self.sampled);
-        besides_clients(nodes as usize - 1) + clients * (1 + given_up) + probes + self.burst() + self.extra
+        besides_clients(nodes as usize - 1)
+            + clients * (1 + given_up)
+            + probes
+            + self.burst()
+            + self.extra
+            + self.companions
     }
 
     /// The number of burst clients of each node, capped at twice `clients`. The cap is applied again here, because `check` also
@@ -177,6 +189,11 @@ impl Load {
     fn burst(self) -> u64 {
         self.burst.min(2 * self.clients)
     }
+}
+
+/// A companion's workers, the client of its set-up, and its extra clients of one node.
+fn clients_of_companion(spec: &TestSpec) -> u64 {
+    (spec.load.concurrency + 1 + burst::Settings::of(spec).per_node()) as u64
 }
 
 fn total(parts: &[(String, u64)]) -> u64 {
@@ -205,6 +222,7 @@ mod tests {
         given_up: 2,
         burst: 32,
         extra: 0,
+        companions: 0,
         readers: 0,
         follows_leader: false,
     };

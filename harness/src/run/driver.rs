@@ -33,6 +33,9 @@ pub(crate) use dynamodb::{DynamoDb, Tenancy, Windowed};
 pub(crate) use external::External;
 pub(crate) use external::handshake::try_client;
 
+use super::Run;
+use crate::target::System;
+
 /// The key of probes that concern no particular partition.
 const PROBE_KEY: &str = "probe";
 
@@ -56,6 +59,8 @@ pub(crate) enum SetUpFailure {
     Usage(String),
     /// Like `Usage`, but because the server does not offer what the workload tests, or growler cannot test it there.
     Limited(Limitation, String),
+    /// The system responded to a request of the set-up with an error that a retry would repeat: exit code 4.
+    Rejected(String),
     /// The system or the machine failed: exit code 4.
     Environment(String),
 }
@@ -77,6 +82,12 @@ pub(crate) trait Criteria: Send + Sync {
 pub(crate) trait Driver: Criteria {
     /// Prepares the system for the load. Called once, and may be cancelled.
     async fn set_up(&mut self) -> Result<Prepared, SetUpFailure>;
+
+    /// Creates the driver of `run`, whose workload runs beside this one's and shares its caps and request faults. Called after
+    /// the set-up.
+    fn companion(&self, _run: &mut Run, _system: &System) -> anyhow::Result<Box<dyn Driver>> {
+        anyhow::bail!("this run can have only one workload")
+    }
 
     /// Opens an executor that sends to `node`, unless an operation names another node.
     fn executor(&self, node: usize) -> anyhow::Result<Box<dyn Executor>>;

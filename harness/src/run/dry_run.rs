@@ -14,6 +14,7 @@ mod scenarios;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use growler_results::verdict::Choice;
 use growler_workloads::builtin::api::sweep_ids;
 use growler_workloads::descriptor::cost::Spending;
 use growler_workloads::descriptor::{Descriptor, TableKind};
@@ -55,6 +56,7 @@ pub(crate) fn outlook(spec: &TestSpec) -> Result<String, CommandError> {
         ),
         format!("checked against: {}", spec.promise),
     ];
+    lines.extend(companions(spec));
     lines.extend(baseline(spec));
     lines.extend(history_size::batches(spec));
     lines.extend(spec.client.as_ref().map(|client| {
@@ -100,6 +102,19 @@ pub(crate) fn outlook(spec: &TestSpec) -> Result<String, CommandError> {
     Ok(lines.join("\n"))
 }
 
+/// A line for each other workload.
+fn companions(spec: &TestSpec) -> Vec<String> {
+    let running = spec.companions().into_iter().map(|other| {
+        let condition =
+            if other.workloads.chosen == Some(Choice::Default) { ", if it is offered" } else { "" };
+        let (name, clients) = (other.workload.name, counted(other.load.concurrency, "client"));
+        format!("beside it: {name} with {clients}, against {}{condition}", other.promise)
+    });
+    let omitted =
+        spec.workloads.omitted.iter().map(|(name, omission)| format!("without {name}: {}", omission.why));
+    running.chain(omitted).collect()
+}
+
 fn baseline(spec: &TestSpec) -> Option<String> {
     let gate = spec.baseline.as_ref()?;
     let role = if gate.update { "updated" } else { "compared" };
@@ -118,7 +133,7 @@ pub(crate) fn outlook_of_all(specs: &[TestSpec], at_a_time: u32) -> Vec<String> 
     let (untimed, timed): (Vec<_>, Vec<_>) = specs.iter().partition(|spec| spec.ends_with_cases());
     let load: Duration = timed.iter().map(|spec| spec.load.time).sum();
     let minutes = (load / at_a_time).as_secs_f64() / 60.0;
-    let workloads = counted(specs.len(), "workload");
+    let workloads = counted(specs.iter().flat_map(TestSpec::lanes).count(), "workload");
     let cases = untimed.first().map(|spec| format!(", and {} of api", counted(selected_cases(spec), "case")));
     let cases = cases.unwrap_or_default();
     let mut lines = vec![format!("{workloads}, {at_a_time} at a time: {minutes:.1} minutes of load{cases}")];
@@ -156,6 +171,10 @@ fn tables(spec: &TestSpec, endpoints: &Endpoints) -> String {
         return format!(
             "tables: items with run-specific keys are written to {table}, and removed at the end"
         );
+    }
+    if !spec.workloads.companions.is_empty() {
+        return "tables: growler-<run>-<workload> for each workload and growler-<run>-canary are created, and removed at the end"
+            .to_owned();
     }
     let name = spec.workload.name;
     match spec.workload.tables() {
@@ -203,7 +222,7 @@ pub(crate) fn on_aws(specs: &[TestSpec], endpoints: &Endpoints) -> Vec<String> {
         ),
     ];
 
-    let workloads = Vec::from_iter(specs.iter().map(|spec| spec.workload));
+    let workloads = Vec::from_iter(specs.iter().flat_map(TestSpec::lanes).map(|lane| lane.workload));
     let allowed: BTreeSet<_> =
         workloads.iter().flat_map(|one| actions(one, endpoints.table.is_some())).collect();
     lines.extend([

@@ -20,9 +20,10 @@ use growler_checker::finding::Note;
 use growler_checker::history::History;
 use growler_checker::sensitivity::ending::keep_blind_ends;
 use growler_checker::verdict::{Check, Report};
+use growler_results::baseline::Occurrences;
 use growler_results::files::exchanges::ExchangeLog;
 use growler_results::judge::{Checked, Judgement, judge_findings};
-use growler_results::verdict::{Reason, Results, Verdict};
+use growler_results::verdict::{Companion, Reason, Results, Verdict};
 use growler_results::{RecordedRun, RunFolder};
 
 use self::guard::Guard;
@@ -33,12 +34,17 @@ use crate::checking::{Checks, Loaded, Pace, baseline, sensitivity};
 use crate::interrupt::Interrupt;
 use crate::spec::TestSpec;
 
+/// So many companions together measure their sensitivity for as long as one lead may.
+const COMPANIONS_PER_BUDGET: u32 = 4;
+
 /// The outcome of a run.
 pub(crate) struct Finished {
     /// The verdict and all that led to it.
     pub(crate) results: Results,
     /// The run's directory.
     pub(crate) folder: PathBuf,
+    /// What it adds to the verdict of the lead, if it is a companion.
+    pub(super) as_companion: Option<Companion>,
 }
 
 /// Creates the workload's checks for the consistency model with the given name.
@@ -59,6 +65,8 @@ pub(super) struct Context {
     pub(super) checks: Option<CheckFactory>,
     pub(super) custom: Option<Arc<Custom>>,
     pub(super) exchanges: Option<Exchanges>,
+    /// The results of the workloads that ran beside this one.
+    pub(super) companions: Vec<Companion>,
 }
 
 /// A run whose load has ended, while its verdict is being computed.
@@ -72,7 +80,8 @@ struct Ending {
 
 /// Checks the history, decides the verdict, and writes the results and the report.
 pub(super) async fn finish(context: Context, folder: RunFolder, record: Record) -> Finished {
-    context.progress.phase("check", "");
+    let is_one_of_several = context.spec.is_companion() || !context.companions.is_empty();
+    context.progress.phase("check", if is_one_of_several { context.spec.workload.name } else { "" });
     let run = RecordedRun { folder, test: record.test, end: record.end };
     let mut guard = Guard::new(&run.folder, &context.interrupt);
     let read = guard.read_back(&run, &context.progress).await;
@@ -94,8 +103,8 @@ pub(super) async fn finish(context: Context, folder: RunFolder, record: Record) 
     ending.note_findings(&evaluation);
 
     let outcomes = loaded.recording.outcomes.clone();
-    let mut checked =
-        Checked { evaluation, outcomes, expectations: ending.run.test.expectations(), ..Checked::default() };
+    let (expectations, companions) = (ending.run.test.expectations(), ending.context.companions.clone());
+    let mut checked = Checked { evaluation, outcomes, expectations, companions, ..Checked::default() };
     ending.measure_sensitivity(&checked, &pace).await;
     ending.assess(&mut checked).await;
     checked.unfinished.extend(ending.model_failure());
@@ -108,8 +117,11 @@ pub(super) async fn finish(context: Context, folder: RunFolder, record: Record) 
     let results = ending.write_down(judgement).await;
     loaded.discard();
     ending.guard.memory.release();
-    ending.context.progress.finish();
-    Finished { results, folder: ending.run.folder.path().to_owned() }
+    let as_companion = ending.run.test.chosen.map(|_| Companion::of(&ending.run, results.clone()));
+    if as_companion.is_none() {
+        ending.context.progress.finish();
+    }
+    Finished { results, folder: ending.run.folder.path().to_owned(), as_companion }
 }
 
 impl Ending {
@@ -139,7 +151,7 @@ impl Ending {
         self.context.custom.as_ref()?.model.failure().map(Reason::environment)
     }
 
-    /// Measures the run's performance and compares it with the `--slo` objectives. The result, or the reason why there is none,
+    /// Measures the run's performance against the `--slo` objectives, and when its anomalies showed. The result, or the reason why there is none,
     /// goes into `checked`.
     async fn assess(&mut self, checked: &mut Checked) {
         self.note_interruption();
@@ -148,13 +160,15 @@ impl Ending {
         let test = self.run.test.clone();
         let end = self.run.end.clone();
         let plan = self.stored_plan();
+        let evaluation = checked.evaluation.clone();
         let step = move || {
+            let occurrences = Occurrences::of(&evaluation, loaded.operations(), &plan);
             let assessment = loaded.operations().assess(&objectives, Some((&test, &end)), Some(&plan));
-            loaded.recording.verify().map(|()| assessment)
+            loaded.recording.verify().map(|()| (assessment, occurrences))
         };
 
         match self.guard.run("the figures were not measured", step).await {
-            Ok(assessment) => checked.assessment = assessment,
+            Ok(measured) => (checked.assessment, checked.occurrences) = measured,
             Err(reason) => checked.unfinished.push(reason),
         }
         self.note_interruption();
@@ -168,7 +182,12 @@ impl Ending {
             return false;
         };
 
-        if let Err(error) = baseline::update(path, &mut gate, &self.run.test, &self.results(judgement)) {
+        let mut results = self.results(judgement);
+        // Even a companion whose share was too small for a verdict may have found anomalies, which must not fail the next gate.
+        if self.run.test.chosen.is_some() && !Companion::of(&self.run, results.clone()).counts {
+            results.verdict = Verdict::Pass;
+        }
+        if let Err(error) = baseline::update(path, &mut gate, &self.run.test, &results) {
             self.run.end.reasons.push(Reason::after_load(Verdict::Environment, error.to_string()));
         }
         self.run.test.baseline.insert(gate).written
@@ -242,14 +261,14 @@ impl Ending {
         }
         let Some(plan) = self.planning() else { return };
 
-        progress.phase("sensitivity", "");
+        progress.phase("sensitivity", if spec.is_companion() { spec.workload.name } else { "" });
         let loaded = self.loaded;
         let checks = checked.evaluation.reports.iter();
         let anomalies =
             |check: &Report| check.findings.iter().map(|finding| finding.anomaly.clone()).collect();
         let found = checks.map(|(name, check)| (name.clone(), anomalies(check))).collect_tree();
         let seed = spec.seeds.stream("sensitivity");
-        let until = pace.measured_by();
+        let until = pace.measured_by(if spec.is_companion() { COMPANIONS_PER_BUDGET } else { 1 });
         let long_lags = self.load.long_lags.clone();
         let step = move || sensitivity::measure_loaded(&plan(), loaded, found, long_lags, seed, until);
         let measured = tokio::select! {

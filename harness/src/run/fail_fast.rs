@@ -19,6 +19,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{Receiver, SyncSender, TrySendError, sync_channel};
 use std::time::Duration;
 
+use futures_util::StreamExt;
+use futures_util::stream::FuturesUnordered;
 use growler_checker::checks_for;
 use growler_checker::evaluation::batches::growing::{Growing, Subject};
 use growler_checker::history::{Event, Key};
@@ -48,18 +50,21 @@ const LAST_CHECK: Duration = Duration::from_secs(2);
 pub(crate) struct Watching {
     history: Growing,
     is_of_registers: bool,
+    /// The name of the workload, unless it is the run's first.
+    companion: Option<String>,
 }
 
 impl Watching {
-    /// Prepares a monitor that runs `checks`. `None` if no violation ends the run early.
-    pub(crate) fn of(spec: &TestSpec, checks: impl FnOnce() -> Vec<Box<dyn Check>>) -> Option<Self> {
-        spec.ends_early().then(|| Self::new(subject(spec), checks()))
+    /// Prepares a monitor that runs `checks`.
+    pub(crate) fn of(spec: &TestSpec, checks: Vec<Box<dyn Check>>) -> Self {
+        Self { companion: companion(spec), ..Self::new(subject(spec), checks) }
     }
 
     fn new(subject: Subject<'_>, checks: Vec<Box<dyn Check>>) -> Self {
         Self {
             history: Growing::new(subject, checks, BYTES_MAX),
             is_of_registers: REGISTERS.contains(&subject.model),
+            companion: None,
         }
     }
 
@@ -69,8 +74,12 @@ impl Watching {
         let Found { finding, index, time } = periodic_check::until_violation(self.history, events, shared)?;
         let is_unnamed = self.is_of_registers && finding.check == LINEARIZABLE;
         let kind = Some(finding.anomaly.kind).filter(|_| !is_unnamed);
-        Some(Alarm { kind, key: finding.anomaly.key, index, time })
+        Some(Alarm { kind, key: finding.anomaly.key, companion: self.companion, index, time })
     }
+}
+
+fn companion(spec: &TestSpec) -> Option<String> {
+    spec.is_companion().then(|| spec.workload.name.to_owned())
 }
 
 fn subject(spec: &TestSpec) -> Subject<'_> {
@@ -99,6 +108,8 @@ pub(crate) struct Alarm {
     /// The anomaly's name so far. `None` if a register is not linearizable, since the final reads may change that name.
     kind: Option<String>,
     key: Option<Key>,
+    /// The name of its workload, unless that is the run's first.
+    companion: Option<String>,
     /// The index of the last event that was checked.
     index: u64,
     /// The time of that event, in nanoseconds since the run began.
@@ -106,6 +117,11 @@ pub(crate) struct Alarm {
 }
 
 impl Alarm {
+    /// Whether it concerns the workload of this spec.
+    pub(crate) fn is_of(&self, spec: &TestSpec) -> bool {
+        self.companion == companion(spec)
+    }
+
     /// The anomaly's name, as far as it is known.
     pub(crate) fn kind(&self) -> &str {
         self.kind.as_deref().unwrap_or(OF_REGISTERS)
@@ -120,7 +136,8 @@ impl Alarm {
     /// A clause that says why the run stops: on which key a violation was certain, and its name if that is known.
     pub(crate) fn reason(&self) -> String {
         let name = self.kind.as_ref().map(|kind| format!(" (so far `{kind}`)")).unwrap_or_default();
-        format!("a first violation on {}{name} was certain", self.key())
+        let workload = self.companion.as_ref().map(|name| format!(" in {name}")).unwrap_or_default();
+        format!("a first violation on {}{workload}{name} was certain", self.key())
     }
 
     fn key(&self) -> String {
@@ -226,7 +243,7 @@ impl Watcher {
     }
 
     pub(crate) fn signal(&self) -> AlarmSignal {
-        AlarmSignal(Some(self.alarm.clone()))
+        AlarmSignal(vec![self.alarm.clone()])
     }
 
     /// Closes the event queue and signals the monitor's thread to stop, without waiting for it.
@@ -266,26 +283,29 @@ impl Watcher {
 
 /// A handle by which a task waits for the alarm, or reads it. It is never raised if the run is not monitored. Cheap to clone.
 #[derive(Debug, Clone)]
-pub(crate) struct AlarmSignal(Option<watch::Receiver<Option<Alarm>>>);
+pub(crate) struct AlarmSignal(Vec<watch::Receiver<Option<Alarm>>>);
 
 impl AlarmSignal {
-    /// A signal that is never raised.
-    pub(crate) fn never() -> Self {
-        Self(None)
+    /// The signal that is raised by any of these monitors.
+    pub(crate) fn of(watchers: &[Watcher]) -> Self {
+        Self(watchers.iter().flat_map(|watcher| watcher.signal().0).collect())
     }
 
     /// Waits for the alarm. It never returns if none is raised.
     pub(crate) async fn raised(&self) {
-        if let Some(mut alarm) = self.0.clone()
-            && alarm.wait_for(Option::is_some).await.is_ok()
-        {
-            return;
+        let waits = self
+            .0
+            .iter()
+            .cloned()
+            .map(|mut alarm| async move { alarm.wait_for(Option::is_some).await.is_ok() });
+        if !FuturesUnordered::from_iter(waits).any(std::future::ready).await {
+            std::future::pending::<()>().await;
         }
-        std::future::pending::<()>().await;
     }
 
+    /// The earliest alarm.
     pub(crate) fn alarm(&self) -> Option<Alarm> {
-        self.0.as_ref()?.borrow().clone()
+        self.0.iter().filter_map(|alarm| alarm.borrow().clone()).min_by_key(|alarm| alarm.time)
     }
 }
 
@@ -360,7 +380,7 @@ mod tests {
         let alarm = watcher.finish().await.alarm.unwrap();
         assert_eq!(alarm.describe(), "by event 5 at 0.005 s a first violation on key a was certain");
         assert_eq!(alarm.kind(), "nonlinearizable");
-        assert!(AlarmSignal::never().alarm().is_none());
+        assert!(AlarmSignal::of(&[]).alarm().is_none());
     }
 
     #[tokio::test]
@@ -376,7 +396,8 @@ mod tests {
 
     #[test]
     fn an_alarm_that_the_check_does_not_confirm_is_a_defect_of_growler() {
-        let alarm = |key: &str, index| Alarm { kind: None, key: Some(key.into()), index, time: 0 };
+        let alarm =
+            |key: &str, index| Alarm { kind: None, key: Some(key.into()), companion: None, index, time: 0 };
         let (events, checks) = (stale(), checked(&stale()));
         assert_eq!(contradiction(&alarm("a", 5), &checks, events.len()), None);
         let why = contradiction(&alarm("b", 7), &checks, events.len()).unwrap();

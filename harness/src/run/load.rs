@@ -33,6 +33,7 @@ mod routing;
 pub(crate) mod scheduled_events;
 pub(crate) mod scheduler_lag;
 pub(crate) mod surge;
+mod suspension;
 mod versions;
 mod witnesses;
 mod worker;
@@ -98,6 +99,10 @@ struct Source {
     stale_finals: Option<StaleFinals>,
     /// None unless a check compares the history's times with the servers' clocks.
     clock_jumps: Option<ClockJumps>,
+    /// When the workers began to leave the system to another workload, while they do.
+    suspended_at: Option<Duration>,
+    /// Whether the workers must end without final reads.
+    is_dismissed: bool,
     /// Whether the final reads have begun.
     is_ending: bool,
     /// The number of pending test cases that the generator dropped when the load ended.
@@ -158,6 +163,8 @@ impl Load {
                 emptying: Emptying::default(),
                 stale_finals: None,
                 clock_jumps: None,
+                suspended_at: None,
+                is_dismissed: false,
                 is_ending: false,
             }),
             recorder,
@@ -354,7 +361,11 @@ impl Load {
     ) -> Option<Invoked> {
         let context = self.context(client);
         let mut source = self.source.lock();
-        if source.is_ending || source.emptying.is_active() || *self.mode.borrow() != Mode::Go {
+        if source.is_ending
+            || source.is_dismissed
+            || source.emptying.is_active()
+            || *self.mode.borrow() != Mode::Go
+        {
             return None;
         }
         let op = Invocation { node: Some(node), ..choose(&mut *source.generator)? };

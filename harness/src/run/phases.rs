@@ -8,6 +8,7 @@
 //! replicas.
 
 mod crash_watch;
+mod final_reads;
 mod heals;
 mod last_probe;
 mod nemesis;
@@ -17,36 +18,28 @@ use std::ops::ControlFlow::{self, Break, Continue};
 use std::sync::Arc;
 use std::time::Duration;
 
-use growler_checker::convergence::replicas::SETTLE;
-use growler_checker::finding::{Note, NoteKind};
+use growler_checker::finding::Note;
 use growler_checker::history::Event;
 use growler_nemesis::fault::properties::Property;
 use growler_results::files::phase_kind::PhaseKind;
 use growler_results::files::test_file::{Pacing, StoppedEarly};
 use growler_results::verdict::Reason;
-use growler_results::verdict::node_events::{NodeEvent, Time};
-use growler_workloads::descriptor::TableKind;
+use growler_results::verdict::node_events::Time;
 use tokio::task::JoinSet;
 
 pub(super) use self::crash_watch::CrashWatch;
 use self::nemesis::NemesisTask;
 use self::tasks::{MainPlan, Tasks};
+use super::Run;
+use super::companions::Lane;
 use super::control::Control;
 use super::driver::{CapReached, Driver};
-use super::load::{FinalLimit, Load, Mode, burst, scheduler_lag};
+use super::load::{Load, Mode, burst, scheduler_lag};
 use super::recovery::Probes;
-use super::{NOTABLE_WAIT, Run};
 use crate::target::{System, shortage_event};
 
 /// How often the run checks whether it must end early.
 const LOOK_EVERY: Duration = Duration::from_millis(100);
-/// How long final reads may take beyond the recovery deadline.
-const READING: Duration = Duration::from_secs(60);
-/// How long final reads wait for lagging replicas once a violation is certain.
-const AFTER_ALARM: Duration = Duration::from_secs(10);
-
-/// The number of backups and restores that the final reads may wait for, each up to `--table-wait`.
-const FINAL_RESTORES: u32 = 3;
 
 /// The started system and its workload, which all phases use.
 pub(crate) struct Scene<'a> {
@@ -55,9 +48,22 @@ pub(crate) struct Scene<'a> {
     /// The workload and its clients.
     pub(crate) driver: &'a Arc<dyn Driver>,
     /// What was recorded before the load.
-    pub(crate) before: Vec<Event>,
+    pub(crate) before: &'a [Event],
     /// The recovery probes.
     pub(crate) probes: &'a Probes,
+    /// The other workloads.
+    pub(super) companions: &'a [Lane],
+}
+
+impl Scene<'_> {
+    fn of_companions(&self) -> impl Iterator<Item = Self> {
+        self.companions.iter().map(|Lane { driver, before }| Self {
+            driver,
+            before,
+            companions: &[],
+            ..*self
+        })
+    }
 }
 
 /// Why a run is cut short, and makes no final reads.
@@ -125,9 +131,13 @@ impl Run {
         let (flow, pacing) = scheduler_lag::measure(load, waiting).await;
         // Dropping the maintenance routines aborts them.
         drop(routines);
-        self.note_pacing(pacing, scene);
-        self.test.timings.pauses =
-            load.pauses().iter().map(|pause| pause.map(crate::clock::nanoseconds)).collect();
+        for ((run, scene), load) in
+            self.companions.iter_mut().zip(scene.of_companions()).zip(&tasks.companions)
+        {
+            load.suspend(false);
+            run.note_pacing(pacing.only_delays(), &scene, load);
+        }
+        self.note_pacing(pacing, scene, load);
 
         // The workers only pause if the run continues, because they also make the final reads.
         control.tell_workers(if flow.is_continue() { Mode::Hold } else { Mode::Stop });
@@ -167,35 +177,11 @@ impl Run {
         self.end_phase(PhaseKind::Recovery, began);
 
         // Replicas may never catch up after a failed heal, so only strong final reads can be trusted then.
+        self.course.trusts_only_strong_reads |= self.test.heal_failed;
         if flow.is_continue() && self.test.heal_failed && !self.has_strong_final_reads() {
             return Break(EndReason::HealFailed);
         }
         flow
-    }
-
-    /// Stops the online monitor. Then makes the final reads, unless the run was cut short, or probes show that the system cannot
-    /// serve them. `load_end` is when the main phase ended.
-    async fn final_reads(
-        &mut self,
-        scene: &Scene<'_>,
-        tasks: &mut Tasks,
-        load_end: Time,
-        flow: ControlFlow<EndReason>,
-    ) {
-        let is_cut_short = flow.is_break() || self.interrupt.requested();
-        // A run that is cut short must also stop the online monitor, and record its alarm.
-        tasks.control.stop_monitoring();
-        let alarmed = (self.spec.fail_fast && self.heed(&tasks.control)) || self.course.has_lost_node;
-        if is_cut_short {
-            return;
-        }
-        if self.course.has_lost_node && !self.can_read_after_crash(scene.system) {
-            return self.node_log.append(NodeEvent::FinalReadsSkipped);
-        }
-
-        if alarmed || self.test.heal_failed || self.probe_after_load(scene, load_end).await {
-            self.read_finally(scene, &tasks.load, &tasks.control, &mut tasks.workers, alarmed).await;
-        }
     }
 
     /// Stops the workers and waits for them, ends the other tasks, and adds what they observed to the run's notes.
@@ -204,6 +190,9 @@ impl Run {
         self.join(&mut tasks.workers).await;
         self.course.long_lags = tasks.load.long_lags();
         self.test.notes.extend(tasks.load.missing_races());
+        for (run, load) in self.companions.iter_mut().zip(&tasks.companions) {
+            run.test.notes.extend(load.missing_races());
+        }
         self.note_marks(tasks.marks);
         tasks.display.abort();
         self.finish_control(tasks.control).await;
@@ -211,60 +200,11 @@ impl Run {
 
     /// Stops the online monitor, and notes what it found.
     async fn finish_control(&mut self, control: Control) {
-        let watched = control.finish().await;
-        self.course.alarm = self.course.alarm.take().or(watched.alarm);
-        self.test.notes.extend(watched.warning.into_iter().filter(|_| self.spec.fail_fast).map(Note::remark));
-        self.reasons.extend(watched.defect.into_iter().map(Reason::internal));
-    }
-
-    /// Runs the final reads. `alarmed` means that the run must end at once, which shortens their time limit.
-    async fn read_finally(
-        &mut self,
-        scene: &Scene<'_>,
-        load: &Load,
-        control: &Control,
-        workers: &mut JoinSet<()>,
-        alarmed: bool,
-    ) {
-        self.avoid_lost_nodes(load, scene.probes).await;
-        let lagging = self.spec.workload.tables().and_then(TableKind::lagging_part);
-        let wait = lagging.map_or(Duration::ZERO, |_| self.spec.deadlines.catch_up.wait);
-        let detail = lagging
-            .map(|what| format!("waiting for {what} to catch up, until {wait:?} after the last write"));
-        let began = self.begin_phase(PhaseKind::FinalReads, &detail.unwrap_or_default());
-
-        scene.driver.begin_final_reads();
-        load.begin_final_reads();
-        control.tell_workers(Mode::Go);
-
-        let limit = self.final_reads_limit(wait, alarmed);
-        let sparing = self.spare_endpoints(control);
-        tokio::select! {
-            () = self.await_final_reads(load, workers, limit) => (),
-            () = sparing => (),
+        for watched in control.finish().await {
+            self.course.alarm = self.course.alarm.take().or(watched.alarm);
+            self.test.notes.extend(watched.warning.filter(|_| self.spec.fail_fast).map(Note::remark));
+            self.reasons.extend(watched.defect.map(Reason::internal));
         }
-
-        self.note_catch_up(lagging, began);
-        self.test.notes.extend(load.blind_spots());
-        self.node_log.append(NodeEvent::FinalReads { from: Time::from_ns(began), until: self.clock.now() });
-        self.end_phase(PhaseKind::FinalReads, began);
-    }
-
-    /// The time limit of the final reads, including `catch_up` for lagging streams, indexes or regions. While reads succeed, it
-    /// extends by the run's duration so far. If `alarmed`, it is only the time to settle plus a
-    /// short wait, or `--recovery` if the user set that.
-    fn final_reads_limit(&self, catch_up: Duration, alarmed: bool) -> FinalLimit {
-        // The violation is already found, so only stale reads are waited for.
-        if alarmed {
-            let wait = self.spec.options.recovery.unwrap_or(AFTER_ALARM);
-            return FinalLimit { usual: wait.saturating_add(SETTLE), overtime: Duration::ZERO };
-        }
-
-        let restores = if self.spec.workload.needs_archive() { FINAL_RESTORES } else { 0 };
-        let restoring = self.spec.deadlines.tables.saturating_mul(restores);
-        let usual =
-            self.spec.recovery.saturating_add(READING).saturating_add(catch_up).saturating_add(restoring);
-        FinalLimit { usual, overtime: self.clock.elapsed() }
     }
 
     /// Lets the load run until `end`. Returns `Continue` earlier if there is nothing more to test, a cap is reached, or
@@ -292,7 +232,8 @@ impl Run {
             if !crate::panics::seen().is_empty() {
                 return Break(EndReason::Panicked);
             }
-            if let Some(failure) = self.recorder.failure() {
+            let failure = self.lanes().find_map(|run| run.recorder.failure());
+            if let Some(failure) = failure {
                 self.reasons.push(Reason::environment(failure.to_string()));
                 return Break(EndReason::Environment);
             }
@@ -343,11 +284,13 @@ impl Run {
         }
     }
 
-    fn note_pacing(&mut self, mut pacing: Pacing, scene: &Scene<'_>) {
+    fn note_pacing(&mut self, mut pacing: Pacing, scene: &Scene<'_>, load: &Load) {
         (pacing.first_reader, pacing.session_step) = self.numbering(scene);
         pacing.deliberate_clients = burst::deliberate_clients(&self.spec);
         pacing.has_shared_endpoint = self.spec.target.hides_nodes();
         self.test.pacing = Some(pacing);
+        self.test.timings.pauses =
+            load.pauses().iter().map(|pause| pause.map(crate::clock::nanoseconds)).collect();
     }
 
     /// If the run has faults that change the placement, waits until it has settled or its deadline passes, and records it. Also
@@ -366,44 +309,6 @@ impl Run {
             placement = super::placement::settled(&*cluster, roster, self.spec.recovery) => Some(placement),
             () = self.interrupt.wait() => None,
         };
-    }
-
-    /// Keeps the final reads away from non-members, from endpoints that a watch avoids, and from corrupted nodes that do not
-    /// serve. Adds a warning for each of the corrupted ones.
-    async fn avoid_lost_nodes(&mut self, load: &Load, probes: &Probes) {
-        let lost = probes.lost_nodes().await;
-        let absent = super::load::members::absent(&probes.roster, &probes.nodes);
-        load.avoid(&[absent, lost.clone(), probes.driver.avoided()].concat());
-        let note = |node: &usize| {
-            format!(
-                "{} does not serve since it was corrupted: the final reads leave it out",
-                probes.nodes[*node]
-            )
-        };
-        self.test.notes.extend(lost.iter().map(note).map(Note::remark));
-    }
-
-    /// Waits until the workers have made their final reads, the user interrupts, or `limit` has passed, which adds a warning.
-    async fn await_final_reads(&mut self, load: &Load, workers: &mut JoinSet<()>, limit: FinalLimit) {
-        tokio::select! {
-            () = drain(workers) => (),
-            () = self.interrupt.wait() => (),
-            taken = load.exceeds(limit) => {
-                self.test.notes.push(Note::remark(format!("final reads did not finish within {}s", taken.as_secs())));
-            }
-        }
-    }
-
-    /// Adds a note if the final reads, begun at `began_ns`, took at least `NOTABLE_WAIT`. `lagging` names what they waited for,
-    /// such as a stream or an index. Without it, there is no note.
-    fn note_catch_up(&mut self, lagging: Option<&str>, began_ns: u64) {
-        let waited = Duration::from_nanos(self.clock.now_ns() - began_ns);
-        if let Some(what) = lagging.filter(|_| waited >= NOTABLE_WAIT) {
-            let seconds = waited.as_secs();
-            self.test
-                .notes
-                .push(Note::new(NoteKind::Detail, format!("waited {seconds} s for {what} to catch up")));
-        }
     }
 
     /// Waits for the workers, whose open operations end at their timeouts. A second Ctrl-C aborts them.

@@ -4,7 +4,7 @@
 //! A *case* is a short sequence of requests that the workload `api` sends as one test.
 
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use growler_nemesis::run::ActiveFault;
@@ -15,7 +15,7 @@ use itertools::Itertools;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 
-use super::load::Load;
+use super::load::{Counters, Load};
 use crate::clock::RunClock;
 use crate::spec::needs;
 use crate::terminal::{is_watched, say};
@@ -83,12 +83,12 @@ impl Progress {
         }
     }
 
-    /// Spawns a task that periodically shows the load's rate and counts, the remaining time and the active `faults`, until the
+    /// Spawns a task that periodically shows the rate and counts of all `loads`, the remaining time and the active `faults`, until the
     /// returned handle is aborted. `phase_end` is when the current phase ends, if that is known. `client_links` means that
     /// faults reach only the links between clients and nodes.
     pub(crate) fn follow(
         &self,
-        load: Arc<Load>,
+        loads: Vec<Arc<Load>>,
         clock: RunClock,
         phase_end: watch::Receiver<Option<Duration>>,
         mut faults: watch::Receiver<Vec<ActiveFault>>,
@@ -97,7 +97,7 @@ impl Progress {
         let display = self.clone();
         tokio::spawn(async move {
             let every = if display.bar.is_some() { REDRAW_EVERY } else { PLAIN_EVERY };
-            let mut before = 0;
+            let (load, mut before) = (&loads[0], 0);
             let mut cases = CaseProgress::new(load.owed_cases(), clock.elapsed());
             let mut changes = FaultChanges { client_links, ..FaultChanges::default() };
             loop {
@@ -109,8 +109,10 @@ impl Progress {
                         Ok(()) = faults.changed() => changes.update(&faults.borrow_and_update()),
                     }
                 }
-                let [ok, fail, info] = [&load.counters.ok, &load.counters.fail, &load.counters.info]
-                    .map(|c| c.load(Ordering::Relaxed));
+                let total = |counter: fn(&Counters) -> &AtomicU64| -> u64 {
+                    loads.iter().map(|load| counter(&load.counters).load(Ordering::Relaxed)).sum()
+                };
+                let [ok, fail, info] = [total(|all| &all.ok), total(|all| &all.fail), total(|all| &all.info)];
                 let done = ok + fail + info;
                 let rate = (done - before) as f64 / every.as_secs_f64();
                 before = done;

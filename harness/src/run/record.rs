@@ -107,18 +107,24 @@ impl Run {
             self.reasons.push(Reason::internal(NO_CRASH.to_owned()));
         }
         self.note_void_kinds();
-        let load = self.load_record(&nodes);
+        let had_time = self.test.timings.stopped_early.is_none();
+        let load = LoadRecord {
+            must_serve_final_reads: nodes.must_serve_final_reads && self.spec.client.is_none() && had_time,
+            ..self.load_record(self.course.alarm.as_ref())
+        };
         let end = self.end(&nodes);
         if let Some(plan) = &self.course.plan {
             self.test.notes.extend(self.node_log.read(|log| power_losses::before_outage(plan, log, &nodes)));
         }
 
+        let untested = self.untested_notes();
         let mut test = std::mem::take(&mut self.test);
         test.timings.recoveries = self.node_log.read(recoveries);
         test.service = Some(nodes.service);
         test.notes.sort_by_key(|note| note.kind == NoteKind::Remark);
         test.notes.extend(nodes.notes);
         test.notes.extend(closing_notes(self.course.plan.as_ref(), &self.spec));
+        test.notes.extend(untested.into_iter().filter(|_| PhaseKind::Main.find(&test.timings).is_some()));
         Record { test, end, load }
     }
 
@@ -182,9 +188,9 @@ impl Run {
         }
     }
 
-    fn load_record(&self, nodes: &NodeVerdict) -> LoadRecord {
+    /// `alarm` is that of any workload of the run.
+    pub(super) fn load_record(&self, alarm: Option<&Alarm>) -> LoadRecord {
         let spec = &self.spec;
-        let had_time = self.test.timings.stopped_early.is_none();
         LoadRecord {
             functions: self.driver.iter().flat_map(|driver| driver.functions()).map(str::to_owned).collect(),
             faults: spec.required_kinds(),
@@ -195,9 +201,9 @@ impl Run {
             races: spec.load.concurrency > 1 && self.driver.as_ref().is_some_and(|driver| driver.races()),
             has_rate: spec.load.rate.is_some(),
             has_readers: readers::clients(spec) > 0 && !spec.target.hides_nodes(),
-            must_serve_final_reads: nodes.must_serve_final_reads && spec.client.is_none() && had_time,
+            must_serve_final_reads: false,
             cut: self.cut(),
-            alarm: self.course.alarm.clone(),
+            alarm: alarm.filter(|alarm| alarm.is_of(spec)).cloned(),
             elapsed: self.clock.elapsed(),
         }
     }

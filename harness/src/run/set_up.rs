@@ -12,6 +12,7 @@ use growler_results::verdict::Reason;
 use growler_results::verdict::node_events::{NodeEvent, Period, ProbeRequest, Time};
 
 use super::Run;
+use super::companions::Drivers;
 use super::custom::Custom;
 use super::driver::{Driver, DynamoDb, External, Prepared, SetUpFailure, Windowed};
 use super::load::members;
@@ -123,13 +124,20 @@ impl Run {
         };
         let driver: Arc<dyn Driver> = Arc::from(driver);
         self.driver = Some(driver.clone());
+        let mut others = Drivers::default();
+        let prepared = match prepared {
+            Some(Ok(prepared)) => {
+                Some(self.set_up_companions(&*driver, system, &mut others).await.map(|()| prepared))
+            }
+            failed => failed,
+        };
         match prepared {
             Some(Err(SetUpFailure::Usage(why))) => self.reasons.push(Reason::usage(why)),
             Some(Err(SetUpFailure::Limited(limitation, why))) => {
                 self.test.limitation = Some(limitation);
                 self.reasons.push(Reason::usage(why));
             }
-            Some(Err(SetUpFailure::Environment(why))) => {
+            Some(Err(SetUpFailure::Environment(why) | SetUpFailure::Rejected(why))) => {
                 let why = self.with_advice_if_gone(system, why).await;
                 self.reasons.push(Reason::environment(why));
             }
@@ -155,7 +163,13 @@ impl Run {
                     log: self.node_log.clone(),
                     cpu: cpu.map(CpuSampler::gauge),
                 };
-                let scene = Scene { system, driver: &driver, probes: &probes, before };
+                let scene = Scene {
+                    system,
+                    driver: &driver,
+                    probes: &probes,
+                    before: &before,
+                    companions: &others.lanes,
+                };
                 if let Err(e) = self.load_along_route(&scene).await {
                     self.reasons.push(Reason::environment(format!("{e:#}")));
                 }
@@ -163,13 +177,20 @@ impl Run {
             }
             Some(Ok(_)) | None => self.end_phase(PhaseKind::SetUp, began),
         }
+        self.tear_down(&*driver, &others, &members::absent(&roster, &system.nodes())).await;
+        Ok(())
+    }
+
+    /// Undoes the set-up of all workloads, without requests to the `absent` nodes.
+    async fn tear_down(&mut self, lead: &dyn Driver, others: &Drivers, absent: &[usize]) {
         let detail = if self.spec.client.is_some() { "stopping clients" } else { "removing tables" };
         let began = self.begin_phase(PhaseKind::TearDown, detail);
-        driver.avoid(&members::absent(&roster, &system.nodes()));
-        self.test.notes.extend(driver.tear_down().await);
-        self.course.spent = driver.spent();
+        // The lead is last, because its heartbeat protects all tables of the run from `growler clean`.
+        self.tear_down_companions(others, absent).await;
+        lead.avoid(absent);
+        self.test.notes.extend(lead.tear_down().await);
+        self.course.spent = lead.spent();
         self.end_phase(PhaseKind::TearDown, began);
-        Ok(())
     }
 
     /// Returns the error message `why`, with the advice to wait if an endpoint that the user gave refuses connections. In
@@ -203,7 +224,9 @@ impl Run {
             Err(SetUpFailure::Usage(why) | SetUpFailure::Limited(_, why)) => {
                 self.reasons.push(Reason::usage(why));
             }
-            Err(SetUpFailure::Environment(why)) => self.reasons.push(Reason::environment(why)),
+            Err(SetUpFailure::Environment(why) | SetUpFailure::Rejected(why)) => {
+                self.reasons.push(Reason::environment(why));
+            }
         }
         Ok(self.custom.is_some())
     }

@@ -36,8 +36,6 @@ pub(crate) fn shape(spec: &TestSpec, tables: Tables) -> Shape {
 /// The whole shape of a run with growler's own client, with its duration, regions and timeouts. `plan` is the run's fault
 /// schedule.
 pub(crate) fn dynamodb_shape(spec: &TestSpec, tables: Tables, clock: RunClock, plan: &Plan) -> Shape {
-    // Races could fail an older baseline on an unchanged server, and they wait for each other, which would skew an objective.
-    let has_older_baseline = spec.baseline.as_ref().is_some_and(|gate| gate.is_older);
     Shape {
         catch_up: spec.deadlines.catch_up,
         regions: spec.target.regions(),
@@ -49,7 +47,8 @@ pub(crate) fn dynamodb_shape(spec: &TestSpec, tables: Tables, clock: RunClock, p
         ttl_wait: spec.deadlines.ttl,
         is_remote: is_remote(spec),
         cases: spec.cases.clone(),
-        provokes_races: !has_older_baseline && spec.options.slo.is_empty(),
+        // Races wait for each other, which would skew an objective.
+        provokes_races: spec.options.slo.is_empty(),
         ..shape(spec, tables)
     }
 }

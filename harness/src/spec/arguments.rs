@@ -190,8 +190,12 @@ impl Arguments {
         arguments.remove("out");
         arguments.remove("baseline-update");
         arguments.set("seed", &test.seed);
+        let is_alone = test.other_workloads.is_empty();
+        if is_alone && !test.workload.is_empty() {
+            arguments.set("workload", &test.workload);
+        }
         // Pin the consistency model, since its default depends on the kinds of fault, which a replay may change.
-        if !test.promise.is_empty() {
+        if is_alone && !test.promise.is_empty() {
             arguments.set("promise", &test.promise);
         }
         if write_order::was_assumed(test) {

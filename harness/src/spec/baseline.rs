@@ -33,7 +33,7 @@ pub(crate) struct BaselineOptions {
 
     /// Record the results in --baseline, instead of failing on them
     ///
-    /// Without --time, the workload `api` then runs all its cases.
+    /// The workload `api` then runs all its cases, or those of --case.
     #[arg(long)]
     pub(crate) baseline_update: bool,
 }
@@ -112,11 +112,9 @@ impl BaselineOptions {
             }
         }
 
-        let is_older = file.is_older();
         let stored = file.workloads.remove(workload);
         let mut gate = Gate::new(path.display().to_string(), workload, stored, &sweep_of(workload));
         gate.update = self.baseline_update;
-        gate.is_older = is_older;
         Ok(Some(gate))
     }
 }

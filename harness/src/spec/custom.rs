@@ -22,7 +22,7 @@ pub(crate) static CUSTOM: Descriptor = Descriptor {
 
 /// Whether the options include `--workload custom` or `--model-command`.
 pub(super) fn is_wanted(options: &TestOptions) -> bool {
-    options.workload == CUSTOM.name || options.model_command.is_some()
+    options.lead() == CUSTOM.name || options.model_command.is_some()
 }
 
 /// Returns the workload `custom`. Fails unless the run has `--workload custom`, `--model-command` and an external client.
@@ -30,7 +30,7 @@ pub(super) fn workload(
     options: &TestOptions,
     client: Option<&UserClient>,
 ) -> anyhow::Result<&'static Descriptor> {
-    if options.workload != CUSTOM.name {
+    if options.lead() != CUSTOM.name {
         bail!(
             "--model-command needs --workload custom; for another workload's run, pass it to `growler check`"
         );

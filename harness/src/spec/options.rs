@@ -48,7 +48,7 @@ pub(super) const DISPLACES: [(&str, &[&str]); 6] = [
     ("endpoint", &["bug", "min-failovers", "streams-endpoint"]),
     ("cluster", &["wait", "table", "cacert", "bug", "streams-endpoint"]),
     ("store", &["var", "wait", "table", "cacert", "profile", "region", "streams-endpoint", "ordered-writes"]),
-    ("workload", &["promise"]),
+    ("workload", &["promise", "optional-workloads"]),
     ("plan", &[]),
 ];
 
@@ -157,10 +157,16 @@ pub(crate) struct TestOptions {
     #[arg(value_delimiter = ',', value_parser = listed_name())]
     pub(crate) bug: Vec<String>,
 
-    /// Workload: see `growler list workloads`
-    #[arg(long, default_value = Linked::default_workload(linked::INSTALLED.get()), value_name = "NAME")]
+    /// Comma-separated workloads, which run at the same time: see `growler list workloads`
+    ///
+    /// [default: those of register,cas-register,list-append,bank,set that the system offers]
+    #[arg(long, value_name = "NAMES", value_delimiter = ',', value_parser = listed_name())]
     #[arg(help_heading = LOAD)]
-    pub(crate) workload: String,
+    pub(crate) workload: Vec<String>,
+
+    /// Further workloads, which run like the default ones if the system offers them. Audits and replays give them to their runs.
+    #[arg(long, value_name = "NAMES", value_delimiter = ',', hide = true)]
+    pub(crate) optional_workloads: Vec<String>,
 
     /// Run only these cases of `--workload api`: an id, or a pattern such as 'stream/*'
     ///
@@ -188,7 +194,7 @@ pub(crate) struct TestOptions {
 
     /// Number of concurrent clients [default: 24, or 8 for api]
     ///
-    /// Without it, `api` has only 2 requests open on a remote endpoint.
+    /// Each further workload adds a quarter as many, but two for each node. Without this option, `api` has only 2 requests open on a remote endpoint.
     #[arg(long, value_name = "N")]
     #[arg(help_heading = LOAD)]
     pub(crate) concurrency: Option<usize>,
@@ -196,7 +202,7 @@ pub(crate) struct TestOptions {
     /// Operations per second [default: unlimited]
     ///
     /// With a rate, operations arrive regardless of earlier ones (open loop). Without it, each client waits
-    /// for its previous operation (closed loop). Under a cluster's faults, each node's reader adds at most 20 more.
+    /// for its previous operation (closed loop). The first of several workloads gets half. Under a cluster's faults, each node's reader adds at most 20 more.
     #[arg(long, value_name = "OPS", value_parser = rate)]
     #[arg(help_heading = LOAD)]
     pub(crate) rate: Option<f64>,
@@ -401,15 +407,22 @@ pub(crate) struct TestOptions {
 }
 
 impl TestOptions {
+    /// The name of the workload that gets most of the load.
+    pub(crate) fn lead(&self) -> &str {
+        self.workload
+            .first()
+            .map_or_else(|| Linked::default_workload(linked::INSTALLED.get()), String::as_str)
+    }
+
     pub(super) fn concurrency_or_default(&self) -> usize {
         // Further clients of `api` would only wake up to find nothing to send.
-        self.concurrency.unwrap_or(if self.workload == API { LOCAL_SESSIONS } else { CONCURRENCY_DEFAULT })
+        self.concurrency.unwrap_or(if self.lead() == API { LOCAL_SESSIONS } else { CONCURRENCY_DEFAULT })
     }
 
     /// The request timeout: `--timeout`, or its default. That is longer for `api` without faults, where a timeout only leaves a
     /// case undecided, and a busy emulator takes seconds for the largest.
     pub(super) fn timeout_or_default(&self, has_faults: bool) -> Duration {
-        let is_patient = self.workload == API && !has_faults;
+        let is_patient = self.lead() == API && !has_faults;
         self.timeout.unwrap_or(if is_patient { API_TIMEOUT_DEFAULT } else { TIMEOUT_DEFAULT })
     }
 

@@ -47,7 +47,7 @@ fn about(bug: &BugInfo, spec: &TestSpec) -> Option<String> {
 /// `--faults` and `--set` are compared. Others, which only make a bug likelier, always count as present.
 fn holds(name: &str, value: &str, spec: &TestSpec) -> bool {
     match name {
-        "--workload" => spec.workload.name == value,
+        "--workload" => spec.lanes().iter().any(|lane| lane.workload.name == value),
         "--promise" => spec.promise == value,
         "--faults" => {
             value == "none"

@@ -4,6 +4,7 @@
 //! library. A *recipe* is a built-in fault schedule with a name.
 
 pub(super) mod cases;
+pub(super) mod companions;
 mod defaults;
 mod fault_kinds;
 mod maintenance;
@@ -26,7 +27,7 @@ use super::client::{self, UserClient};
 use super::plan_file::PlanFile;
 use super::{
     ClusterFile, Endpoints, Faults, Load, Restores, Scenarios, Seeds, Store, Target, TestOptions, TestSpec,
-    What, any_seed, objectives, regions,
+    What, Workloads, any_seed, objectives, regions,
 };
 use crate::error::CommandError;
 use crate::linked::{self, Linked};
@@ -64,7 +65,7 @@ fn resolve(options: &TestOptions, linked: Option<&Linked>) -> anyhow::Result<Tes
     let (file, client) = read_cluster_and_client(options, linked)?;
     let has_client = client.is_some();
     let target = find_target(options, file, has_client)?;
-    let workload = choose_workload(options, linked, client.as_ref(), &target)?;
+    let workload = choose_workload(options.lead(), options, linked, client.as_ref(), &target)?;
     // Find the wanted kinds of fault: those of a plan file or a recipe, else those of `--faults` or the default ones.
     let recipe = options.plan.as_deref().and_then(find_recipe);
     let fixed = fixed_plan(options)?;
@@ -97,8 +98,7 @@ fn resolve(options: &TestOptions, linked: Option<&Linked>) -> anyhow::Result<Tes
     options.bounds.check(workload.model, &promise, workload.lags)?;
     let timeout = options.timeout_or_default(!kinds.is_empty());
     let window = options.fault_window.unwrap_or_else(|| fault_window(&target, timeout));
-    let maintenance =
-        maintenance::select(target.cluster(), &options.maintenance, workload.name, !kinds.is_empty())?;
+    let maintenance = maintenance::select_for(options, target.cluster(), !kinds.is_empty())?;
     let mut baseline = options.known.gate(workload.name)?;
     let recovery = options.recovery.unwrap_or_else(|| target.default_recovery());
     let mut spec = TestSpec {
@@ -108,6 +108,7 @@ fn resolve(options: &TestOptions, linked: Option<&Linked>) -> anyhow::Result<Tes
         restores: Restores::resolve(options, workload, &target)?,
         deployment: target.deployment(),
         has_checkpoints: false,
+        workloads: Workloads::default(),
         target,
         workload,
         client,
@@ -133,6 +134,7 @@ fn resolve(options: &TestOptions, linked: Option<&Linked>) -> anyhow::Result<Tes
         external_model: None,
     };
     settle_faults(&mut spec)?;
+    spec.workloads = companions::choose(&spec, linked)?;
     Ok(spec)
 }
 
@@ -285,30 +287,30 @@ fn read_cluster_and_client(
     Ok((file, client))
 }
 
-/// Finds the workload that `--workload` names, and fails if the client or the bundled store cannot run it. A linked model takes
+/// Finds the workload of this name, and fails if the client or the bundled store cannot run it. A linked model takes
 /// precedence over a built-in workload of the same name.
 fn choose_workload(
+    name: &str,
     options: &TestOptions,
     linked: Option<&Linked>,
     client: Option<&UserClient>,
     target: &Target,
 ) -> anyhow::Result<&'static Descriptor> {
-    Ok(match linked.and_then(|linked| linked.model_named(&options.workload)) {
+    Ok(match linked.and_then(|linked| linked.model_named(name)) {
         Some(model) => model.description,
         None if super::custom::is_wanted(options) => super::custom::workload(options, client)?,
-        None if client.is_some() => find_external_workload(options, target)?,
-        None => find_workload(options, target)?,
+        None if client.is_some() => find_external_workload(name, target)?,
+        None => find_workload(name, target)?,
     })
 }
 
-fn find_workload(options: &TestOptions, target: &Target) -> anyhow::Result<&'static Descriptor> {
+fn find_workload(name: &str, target: &Target) -> anyhow::Result<&'static Descriptor> {
     let all = growler_workloads::workloads();
-    What::Workloads.check(&options.workload)?;
-    let found = all.iter().find(|w| w.name == options.workload);
+    What::Workloads.check(name)?;
+    let found = all.iter().find(|w| w.name == name);
     let found = found.ok_or_else(|| {
         anyhow!(
-            "the {} workload needs an external client: give --client COMMAND, or `client` in the cluster file",
-            options.workload
+            "the {name} workload needs an external client: give --client COMMAND, or `client` in the cluster file"
         )
     })?;
     if let Some(store) = target.store()
@@ -329,12 +331,12 @@ fn find_workload(options: &TestOptions, target: &Target) -> anyhow::Result<&'sta
     Ok(found)
 }
 
-fn find_external_workload(options: &TestOptions, target: &Target) -> anyhow::Result<&'static Descriptor> {
-    What::Workloads.check(&options.workload)?;
-    let found = client::find_workload(&options.workload)?;
+fn find_external_workload(name: &str, target: &Target) -> anyhow::Result<&'static Descriptor> {
+    What::Workloads.check(name)?;
+    let found = client::find_workload(name)?;
     // A workload that lists no stores runs only with an external client, so there is no need to check it against the store.
     if !found.stores.is_empty() {
-        find_workload(options, target)?;
+        find_workload(name, target)?;
     }
     Ok(found)
 }

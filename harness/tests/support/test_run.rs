@@ -7,7 +7,8 @@ use std::process::{Command, Output, Stdio};
 use super::{Running, SKIP_SENSITIVITY, growler};
 
 /// Each default, with the options besides itself that displace it. The floors are low because a busy machine does little.
-const DEFAULTS: [(&str, &str, &[&str]); 7] = [
+const DEFAULTS: [(&str, &str, &[&str]); 8] = [
+    ("--workload", "register", &[]),
     ("--time", "2s", &[]),
     ("--rate", "100", &[]),
     ("--nodes", "1", &["--endpoint", "--cluster"]),
@@ -17,7 +18,7 @@ const DEFAULTS: [(&str, &str, &[&str]); 7] = [
     ("--min-sensitivity", "0", &[]),
 ];
 
-/// A cheap run: two seconds on one node, at a low rate and without faults. A test adds only what it needs.
+/// A cheap run: two seconds of one workload on one node, at a low rate and without faults. A test adds only what it needs.
 #[derive(Clone)]
 pub struct TestRun {
     given: Vec<String>,

@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(default)]
 pub struct Changes {
-    /// The regressions: anomalies that the baseline lacks, and recorded cases with a new wrong result. Cases that used to pass
+    /// The regressions: anomalies that the baseline lacks or has far less often, and recorded cases with a new wrong result. Cases that used to pass
     /// come first, and among them the violations. A long list is grouped by cause instead, the largest group first.
     pub new: Vec<Change>,
     /// Recorded cases that need a feature that the server has lost. They count as new.
@@ -42,6 +42,9 @@ pub struct Changes {
     pub not_seen: Vec<String>,
     /// The names of recorded anomalies that occurred again.
     pub known: Vec<String>,
+    /// Those of `known` for which the baseline has no counts, so that a rise would go unnoticed. Absent if there are none.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub uncounted: Vec<String>,
     /// The number of cases that failed as recorded.
     pub known_cases: usize,
     /// The number of cases in the sweep; 0 for a workload without cases.
@@ -90,6 +93,9 @@ pub struct Change {
     /// For a new failure, the id of the first case in the list that seems to have the same cause. Absent if that is this case.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub same_cause_as: Option<String>,
+    /// For an anomaly that the baseline has, how much more often it showed now. Otherwise absent.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub rise: Option<String>,
 }
 
 impl Changes {
@@ -121,7 +127,7 @@ impl fmt::Display for Change {
             (Some(now), Some(before)) => write!(f, ": {}", difference(&now.signature, &before.signature)),
             (Some(now), None) => write!(f, ": {}", now.signature),
             (None, Some(before)) => write!(f, " (was {})", before.signature),
-            (None, None) => Ok(()),
+            (None, None) => self.rise.iter().try_for_each(|rise| write!(f, ": {rise}")),
         }
     }
 }

@@ -285,6 +285,9 @@ fn advice(run: &Changes) -> Vec<String> {
     if has_fixes && !run.update && !run.is_worse() {
         notes.push("record the fixes with --baseline-update, so that the gate protects them".to_owned());
     }
+    if !run.uncounted.is_empty() && !run.is_worse() {
+        notes.push("the baseline has no counts, so a known anomaly may have got worse; record them with --baseline-update".to_owned());
+    }
     if has_losses && !run.update {
         notes.push("if the server is meant to support less, accept that with --baseline-update".to_owned());
     }
@@ -322,7 +325,7 @@ fn notes_on_cases(run: &Changes) -> Vec<String> {
     let is_explained = run.written && (has_crashed || run.lacking <= run.unfinished.len());
     if run.lacking > 0 && !is_explained {
         notes.push(format!(
-            "the baseline lacks {} of {}; update with --case '*', and without --time or caps",
+            "the baseline lacks {} of {}; record them with --baseline-update",
             count(run.lacking as u64),
             counted(run.sweep, "case")
         ));

@@ -9,7 +9,8 @@
 //! `--min-exposure` or `--min-sensitivity`. A feature that the run's options leave out is not compared. A run stores its part
 //! of the baseline, so `growler check` needs no other file.
 
-use std::collections::BTreeSet;
+use std::borrow::Cow;
+use std::collections::{BTreeMap, BTreeSet};
 
 use growler_checker::Evaluation;
 use growler_checker::anomaly::dynamodb::SERVER_CRASH;
@@ -25,6 +26,7 @@ use serde::{Deserialize, Serialize};
 
 use super::case_rules::CaseRules;
 use super::changes::{Change, Changes};
+use super::frequency::Occurrences;
 use super::record::{CHECK_OF_CASES, Record, case_outcomes, failure_of};
 use super::{causes, marking, revision};
 
@@ -41,9 +43,6 @@ pub struct Gate {
     pub update: bool,
     /// Whether the update was written to the baseline file.
     pub written: bool,
-    /// True if a workload in the baseline has no `planner`, and otherwise absent.
-    #[serde(skip_serializing_if = "std::ops::Not::not")]
-    pub is_older: bool,
     /// Whether the baseline had results of the workload.
     recorded: bool,
     /// The number of cases in the sweep (the fixed cases of `api`); 0 for a workload without cases.
@@ -57,6 +56,9 @@ pub struct Gate {
     unselected: usize,
     /// The baseline's results, without the cases that are no longer in the sweep, are skipped, or are excluded by `--case`.
     pub record: Record,
+    /// By name, how much more frequent than in the baseline an anomaly has become.
+    #[serde(skip)]
+    rises: BTreeMap<String, String>,
 }
 
 fn is_zero(count: &usize) -> bool {
@@ -92,6 +94,12 @@ impl Gate {
             record,
             ..Self::default()
         }
+    }
+
+    /// Whether the baseline has results of the workload.
+    #[must_use]
+    pub fn has_workload(&self) -> bool {
+        self.recorded
     }
 
     /// Restricts the comparison to the `selected` case ids. If none of them is recorded, the baseline then counts as missing,
@@ -189,10 +197,9 @@ impl Gate {
         list.push(Change {
             name: step.name.clone(),
             warning,
-            same_cause_as: None,
             case: Some(case.id.clone()),
             now,
-            before: None,
+            ..Change::default()
         });
     }
 
@@ -228,6 +235,20 @@ impl Gate {
             };
             marking::mark(report, cases, &|name| self.anomaly_status(name), &of_case);
         }
+    }
+
+    /// The gate in which each recorded anomaly that has become far more frequent is no longer known.
+    pub(crate) fn without_risen(&self, occurrences: &Occurrences) -> Cow<'_, Self> {
+        let recorded =
+            self.record.frequencies.iter().filter(|(name, _)| self.record.anomalies.contains(*name));
+        let rises =
+            recorded.filter_map(|(name, before)| Some((name.clone(), occurrences.rise(name, before)?)));
+        let mut gate = Cow::Borrowed(self);
+        for (name, rise) in rises {
+            gate.to_mut().record.anomalies.remove(&name);
+            gate.to_mut().rises.insert(name, rise);
+        }
+        gate
     }
 
     /// Whether an anomaly of this name, outside any case, passes the gate: the baseline has it, or an update was requested.
@@ -292,10 +313,16 @@ impl Gate {
         let before = &self.record.anomalies;
         let now = &observed.anomalies;
 
-        changes
-            .new
-            .extend(now.difference(before).map(|name| Change { name: name.clone(), ..Change::default() }));
+        let change = |name: &String| Change {
+            name: name.clone(),
+            rise: self.rises.get(name).cloned(),
+            ..Change::default()
+        };
+        changes.new.extend(now.difference(before).map(change));
         changes.known.extend(now.intersection(before).cloned());
+        let lacks_counts = |name: &&String| !self.update && !self.record.frequencies.contains_key(*name);
+        let counted = observed.frequencies.keys().filter(|name| before.contains(*name));
+        changes.uncounted.extend(counted.filter(lacks_counts).cloned());
         changes.not_seen.extend(before.difference(now).cloned());
     }
 

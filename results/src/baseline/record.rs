@@ -20,6 +20,7 @@ use growler_checker::verdict::cases::{CaseFailure, CaseOutcome, CaseStatus};
 use growler_checker::verdict::features::{FeatureStatus, FeatureSupport};
 use serde::{Deserialize, Serialize};
 
+use super::frequency::{Frequency, Occurrences};
 use super::{case_set, failures};
 
 pub(super) const CHECK_OF_CASES: &str = "api";
@@ -29,12 +30,12 @@ pub(super) const CHECK_OF_CASES: &str = "api";
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(default)]
 pub struct Record {
-    /// How the faults of the recording run were scheduled. Later runs use the same planner by default. May be absent.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub planner: Option<Planner>,
     /// The names of the anomalies that belong to no case.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub anomalies: BTreeSet<String>,
+    /// How often each of `anomalies` showed, in the run where it was most frequent. One without an entry is compared by name.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub frequencies: BTreeMap<String, Frequency>,
     /// Whether the server has each optional feature that the workload tried.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub features: BTreeMap<String, bool>,
@@ -62,17 +63,6 @@ pub struct Record {
     #[serde(with = "case_set", skip_serializing_if = "BTreeSet::is_empty")]
     #[cfg_attr(feature = "schema", schemars(with = "Vec<String>"))]
     pub unsupported: BTreeSet<String>,
-}
-
-/// How the faults of a run are scheduled.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
-#[serde(rename_all = "kebab-case")]
-pub enum Planner {
-    /// By scenarios, which react to what the cluster does.
-    Scenarios,
-    /// At times that are planned in advance, whatever the cluster does.
-    Random,
 }
 
 impl Record {
@@ -106,6 +96,13 @@ impl Record {
         record
     }
 
+    /// The same record, with how often its anomalies showed.
+    pub(crate) fn counted(self, occurrences: &Occurrences) -> Self {
+        let counted =
+            self.anomalies.iter().filter_map(|name| Some((name.clone(), occurrences.frequency(name)?)));
+        Self { frequencies: counted.collect_tree(), ..self }
+    }
+
     pub(crate) fn is_empty(&self) -> bool {
         *self == Self::default()
     }
@@ -124,6 +121,12 @@ impl Record {
             self.revision = later.revision;
         }
 
+        // The user deletes the name of an anomaly that was fixed.
+        self.frequencies.retain(|name, _| self.anomalies.contains(name));
+        for (name, frequency) in &later.frequencies {
+            let known = self.frequencies.entry(name.clone()).or_default();
+            *known = known.or_higher(*frequency);
+        }
         self.anomalies.extend(later.anomalies.iter().cloned());
         self.features.extend(later.features.clone());
         self.failures.extend(failures);

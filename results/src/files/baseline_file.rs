@@ -78,13 +78,6 @@ impl BaselineFile {
         self.others.contains_key("promises")
     }
 
-    /// Whether any of its workloads lacks `planner`. Runs against such a baseline
-    /// keep the random plan and the load that it was recorded with, so that they find nothing new on an unchanged server.
-    #[must_use]
-    pub fn is_older(&self) -> bool {
-        self.workloads.values().any(|record| record.planner.is_none())
-    }
-
     /// The outermost keys in the file at `path`, from which `self` was read, that this release does not know, such as
     /// `workloads.api.skipped`. Keys that have empty values or begin with `$` are ignored. Empty for an `audit.json` or an
     /// unreadable file.
@@ -97,7 +90,7 @@ impl BaselineFile {
         collect_keys(&written.unwrap_or_default(), "", &mut present);
         collect_keys(&serde_json::to_value(Versioned::new(&understood)).unwrap_or_default(), "", &mut known);
 
-        let unknown = present.difference(&known).filter(|key| !key.starts_with('$'));
+        let unknown = present.difference(&known).filter(|key| !key.starts_with('$') && !is_retired(key));
         // Report only the outermost unknown key, not the keys nested in it.
         let outermost =
             unknown.filter(|key| key.rsplit_once('.').is_none_or(|(parent, _)| known.contains(parent)));
@@ -128,6 +121,11 @@ impl BaselineFile {
         }
         replace_file(&path, text.as_bytes())
     }
+}
+
+/// Whether a stored file may have this key, which has no effect.
+fn is_retired(key: &str) -> bool {
+    key.starts_with("workloads.") && key.ends_with(".planner")
 }
 
 /// Adds the dotted path of each key in `value` to `keys`, after the prefix `parent` and without array indexes. Keys with empty

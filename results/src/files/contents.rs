@@ -9,13 +9,14 @@
 use std::path::Path;
 use std::sync::OnceLock;
 
-use growler_checker::Options;
 use growler_checker::anomaly::Anomaly;
 use growler_checker::finding::Finding;
 use growler_checker::history::{Event, History, Operation, PairError};
+use growler_checker::{Evaluation, Options};
 use growler_plan::{FaultEntry, Plan};
 use serde::de::DeserializeOwned;
 
+use crate::baseline::Occurrences;
 use crate::files::exchanges::ExchangesFile;
 use crate::files::leaders::{self, Tenure};
 use crate::files::maintenance::{self, MaintenanceRun};
@@ -349,6 +350,13 @@ pub struct RecordedRun {
 }
 
 impl RecordedRun {
+    /// When the anomalies of `evaluation` showed among the run's `operations`. Without a readable plan, it had no faults.
+    #[must_use]
+    pub fn occurrences(&self, evaluation: &Evaluation, operations: Operations<'_>) -> Occurrences {
+        let plan = self.folder.read_json(&self.folder.plan_json()).ok().flatten();
+        Occurrences::of(evaluation, operations, &plan.unwrap_or_default())
+    }
+
     /// Reads the run that a history belongs to. `history` is the path of its file or of the run directory. `None` if there is no
     /// `test.json` beside it.
     ///

@@ -12,6 +12,7 @@ use jiff::tz::Offset;
 use serde::Serialize;
 use serde_json::Value;
 
+use super::companion_folder::WORKLOADS;
 use super::run::{RunError, read_json, real};
 
 /// The reports that every kind of result directory has.
@@ -86,7 +87,7 @@ impl Kind {
 
     pub(crate) fn has_subdirectory(self, name: &OsStr) -> bool {
         let subdirectories: &[&str] = match self {
-            Self::Run => &["nodes", "clients", "repro"],
+            Self::Run => &["nodes", "clients", "repro", WORKLOADS],
             Self::Suite | Self::Audit => &["runs", "logs", "measured", "repro"],
             Self::App => &[],
         };

@@ -18,6 +18,7 @@
 //! | `leaders.jsonl` | each change of leaders: `{"time":NS,"leaders":[{"partition":"p0","node":"n1"}]}` |
 //! | `nodes/<node>/node.log`, `node.times` | a node's output; lines `NS BYTES`, which give its length at that time |
 //! | `clients/` | the standard error of external clients |
+//! | `workloads/<name>/` | the run of each further workload |
 //! | `diagnostics.json`, `node-events.jsonl` | internal |
 
 use std::fs;

@@ -29,7 +29,7 @@ use crate::text::secrets::redacted;
 use crate::verdict::figures::Metric;
 pub use crate::verdict::nodes::failovers::Disruptions;
 use crate::verdict::service::ServiceVerdict;
-use crate::verdict::{Expectations, FinalPlacement, Limitation};
+use crate::verdict::{Choice, Expectations, FinalPlacement, Limitation, Omission};
 
 /// `test.json`.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -52,6 +52,15 @@ pub struct TestFile {
     pub host: BTreeMap<String, Value>,
     /// The workload.
     pub workload: String,
+    /// The workloads that ran beside it, each in `workloads/NAME/`. Absent if there were none.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub other_workloads: Vec<String>,
+    /// The default workloads that did not run, by name. Absent if there were none.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub omitted_workloads: BTreeMap<String, Omission>,
+    /// If this workload is among the `other_workloads` of a run, why it is. Otherwise absent.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub chosen: Option<Choice>,
     /// The data model of the history, as for `growler check --model`.
     pub model: String,
     /// The consistency model that is checked: `--promise`.
@@ -225,6 +234,12 @@ impl Pacing {
     #[must_use]
     pub fn with_calm_delays(self, delays_ns: Vec<u64>) -> Self {
         Self { calm_delays_ns: Self::with_delays(delays_ns).delays_ns, ..self }
+    }
+
+    /// A `Pacing` with only the timer delays, which hold for every workload of a run.
+    #[must_use]
+    pub fn only_delays(&self) -> Self {
+        Self { delays_ns: self.delays_ns.clone(), ..Self::default() }
     }
 
     /// A `Pacing` with only the timer delays outside load surges, or all delays if those were not recorded. Growler is expected

@@ -33,7 +33,7 @@ pub(super) fn unfinished(test: &TestFile, evaluation: &Evaluation) -> Option<Str
         return Some(format!("no case of `{pattern}` finished: each is skipped, not offered or undecided"));
     }
 
-    // A run that is compared with a baseline checks this itself. An update with a limit records the cases that it could decide.
+    // A run that is compared with a baseline checks this itself.
     let must_decide_all = match &test.baseline {
         Some(gate) => gate.update && cases.is_whole,
         None => pattern.is_some(),
@@ -42,8 +42,7 @@ pub(super) fn unfinished(test: &TestFile, evaluation: &Evaluation) -> Option<Str
     let first = undecided.first().filter(|_| must_decide_all)?;
 
     let count = counted(undecided.len(), "case");
-    let remedy =
-        if test.baseline.is_some() { "; raise --timeout, or give --time to record the others" } else { "" };
+    let remedy = if test.baseline.is_some() { "; raise --timeout, or list them under `skip`" } else { "" };
     Some(format!("timeouts, errors or a cap left {count} undecided, such as {}{remedy}", first.id))
 }
 

@@ -29,7 +29,7 @@ use growler_checker::evaluation::{Obstacle, cases_of, obstacles_with_baseline};
 use growler_checker::finding::Finding;
 use growler_checker::verdict::{Report, Validity};
 
-use super::{Checked, Judgement, cases, notes};
+use super::{Checked, Judgement, cases, companions, notes};
 use crate::baseline::{Changes, Gate, left_undecided};
 use crate::files::contents::RecordedRun;
 use crate::text::words::{count, counted, join_and};
@@ -94,6 +94,8 @@ impl Judgement<'_> {
         let of_run = run.map(|run| run.end.ordered_reasons()).unwrap_or_default();
         let mut reasons = changes.map(regressions).unwrap_or_default();
         reasons.extend(grounds.violations.iter().cloned());
+        reasons.extend(companions::reasons(&checked.companions, &[], |one| one == Verdict::Violation));
+        reasons.extend(run.into_iter().flat_map(companions::lost_workloads));
 
         // The absence of every expected anomaly is a violation too, but only if the run and their checks finished.
         let expected = &checked.expectations.expect;
@@ -122,6 +124,9 @@ impl Judgement<'_> {
         reasons.extend(run.and_then(|run| cases::unfinished(&run.test, &checked.evaluation)).map(vacuous));
         reasons.extend(self.assessment.gaps(&checked.expectations, checked.outcomes.unserved()).map(vacuous));
         reasons.extend(checked.unfinished.iter().cloned());
+        let matters =
+            |one| one != Verdict::Violation && !(one == Verdict::Vacuous && (is_refuted || is_in_vain));
+        reasons.extend(companions::reasons(&checked.companions, &reasons, matters));
         if lacks_expected && reasons.is_empty() {
             reasons.push(Reason::new(Verdict::Unknown, format!("{not_found}, and its check did not finish")));
         }
@@ -156,8 +161,9 @@ impl Judgement<'_> {
         let mut gaps = Vec::new();
         let ok = self.checked.outcomes.counts().ok;
         let coverage = &run.end.coverage;
-        if ok > 0 && ok < coverage.min_ok {
-            gaps.push(format!("only {ok} operations were ok, and --min-ok requires {}", coverage.min_ok));
+        let all_ok = ok + self.checked.companions.iter().map(|one| one.results.stats.ok).sum::<u64>();
+        if ok > 0 && all_ok < coverage.min_ok {
+            gaps.push(format!("only {all_ok} operations were ok, and --min-ok requires {}", coverage.min_ok));
         }
         if ok > 0 && !coverage.never_ok.is_empty() {
             gaps.push(format!("no {} was ever ok", join_and(&coverage.never_ok, "and no")));

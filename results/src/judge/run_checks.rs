@@ -72,7 +72,9 @@ impl RunChecks {
             evaluation.reports.clear();
         }
         for (name, report) in self.of_nodes(run) {
-            if counts.ops > 0 || !report.findings.is_empty() {
+            // The first workload of a run reports the crashes.
+            let is_own = name != "crashes" || run.test.chosen.is_none();
+            if is_own && (counts.ops > 0 || !report.findings.is_empty()) {
                 evaluation.add_report(name, report);
             }
         }

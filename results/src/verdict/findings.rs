@@ -22,6 +22,7 @@ const LISTED: usize = 1_000;
 /// A finding depends on the observations that earlier findings on its key excluded, so each key keeps a prefix of its findings. A
 /// key keeps all of them if the cut would drop the first finding of some kind ([`FindingClass`]).
 pub(crate) fn shorten(report: &mut Report) {
+    report.unlisted_origins.clear();
     if report.findings.len() <= LISTED {
         return;
     }

@@ -13,6 +13,9 @@ pub struct Reason {
     /// The name of the anomaly that this reason reports. Absent if it is not about a finding.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub anomaly: Option<String>,
+    /// The workload that it concerns, unless that is the first or only one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub workload: Option<String>,
     /// The explanation.
     pub text: String,
     /// Whether it only concerns a step after the load, and so leaves the run's final reads and figures valid.
@@ -23,7 +26,7 @@ pub struct Reason {
 impl Reason {
     #[must_use]
     pub fn new(verdict: Verdict, text: impl Into<String>) -> Self {
-        Self { verdict, anomaly: None, text: text.into(), is_after_load: false }
+        Self { verdict, anomaly: None, workload: None, text: text.into(), is_after_load: false }
     }
 
     /// A failure around the system under test.
@@ -60,5 +63,13 @@ impl Verdict {
     #[must_use]
     pub fn of(reasons: &[Reason]) -> Self {
         reasons.iter().fold(Self::Pass, |verdict, reason| verdict.combine(reason.verdict))
+    }
+
+    /// That verdict, and the others among `reasons`.
+    pub(crate) fn with_outranked(reasons: &[Reason]) -> (Self, Vec<Self>) {
+        let verdict = Self::of(reasons);
+        let is_outranked =
+            |other: &Self| *other != verdict && reasons.iter().any(|reason| reason.verdict == *other);
+        (verdict, Self::ALL.into_iter().filter(is_outranked).collect())
     }
 }

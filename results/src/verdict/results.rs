@@ -2,6 +2,8 @@
 //!
 //! A check may list only some of its findings, so take their numbers from [`Results::totals`].
 
+mod companions;
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use growler_checker::collections::collect_tree::CollectTree;
@@ -11,6 +13,8 @@ use growler_checker::verdict::stats::{Stat, Stats};
 use growler_checker::verdict::{Report, Validity};
 use serde::{Deserialize, Serialize};
 
+pub(crate) use self::companions::interleaved;
+pub use self::companions::{Choice, Companion, Omission};
 use super::{Exposure, FailedRequests, FailureReason, OpCounts, Reason, Standing, Verdict, findings};
 use crate::baseline::{Changes, Record};
 use crate::text::words::grouped;
@@ -76,6 +80,11 @@ pub struct Results {
     /// The run's results in the form that a baseline records. Empty if there is nothing to record, and for a history without a
     /// run.
     pub observed: Record,
+    /// The name of the workload, if others ran beside it.
+    pub workload: Option<String>,
+    /// The workloads that ran beside it. The verdict, its reasons, the notes, `valid` and `allowed` cover them too, and all other
+    /// fields do not.
+    pub companions: Vec<Companion>,
 }
 
 /// Why a workload could not run although nothing is wrong with the server or the options.

@@ -117,6 +117,17 @@ impl ServiceVerdict {
         self.misses.iter().map(Miss::recovery_miss).collect()
     }
 
+    /// The verdict for a workload that ran beside the one whose probes these are. Only that one reports the nodes' failures.
+    #[must_use]
+    pub fn for_companion(&self, skipped_final_reads: bool) -> Self {
+        Self {
+            misses: Vec::new(),
+            unknown_restarts: Vec::new(),
+            lacks_final_reads: self.lacks_final_reads || skipped_final_reads,
+            ..self.clone()
+        }
+    }
+
     /// What the machine ran out of, if anything.
     #[must_use]
     pub fn shortage(&self) -> Option<&str> {

@@ -53,6 +53,10 @@ use crate::text::words::{seconds, sentence_case};
 use crate::verdict::{Results, Verdict};
 use crate::views::summary;
 use crate::views::summary::data::Summary;
+use crate::views::summary::diagnostic::DiagnosticView;
+
+/// The most findings of a run's other workloads that its page shows. Their own pages have all.
+const ELSEWHERE_MAX: usize = 3;
 
 /// The report's templates, by the names under which they include one another. The first is the page.
 const TEMPLATES: [(&str, &str); 21] = [
@@ -210,6 +214,7 @@ fn render(
     let findings = findings::findings(contents, &listed, unlisted, folder, axis);
     let convergence = convergence::section(contents);
     let needs_style = convergence.is_some() || findings.show_replicas();
+    let elsewhere = summary.failing().filter(|finding| finding.workload.is_some()).take(ELSEWHERE_MAX);
     let style = [
         STYLE,
         EXPLORER_STYLE,
@@ -226,6 +231,7 @@ fn render(
         shown => Serde(shown),
         overview => Serde(overview::overview(contents, measured.as_deref())),
         compact => true,
+        elsewhere => Serde(Vec::from_iter(elsewhere.map(DiagnosticView::from))),
         rerun => contents.results.as_ref().and_then(|results| results.rerun.clone()),
         objectives => Serde(contents.results.as_ref().map(|results| &results.objectives)),
         objective_charts => Serde(objectives::charts(contents, axis)),

@@ -78,6 +78,19 @@ impl Repro {
         Source::read(run)?.repro(number)
     }
 
+    /// Builds those of the most severe finding of all workloads of `run`. Also returns the directory of that workload.
+    ///
+    /// # Errors
+    /// When the run's files cannot be read, or it has no finding.
+    pub fn of_first(run: &RunFolder) -> Result<(Self, RunFolder), ReproError> {
+        let results = results_of(run)?;
+        let folder = match results.all_findings().first() {
+            Some((Some(companion), _)) => run.of_companion(&companion.workload)?,
+            _ => run.clone(),
+        };
+        Ok((Self::of(&folder, 1)?, folder))
+    }
+
     /// Writes `finding-N.md` and, if there is a script, `finding-N.py`. Returns the path of the first.
     ///
     /// # Errors

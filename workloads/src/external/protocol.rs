@@ -101,6 +101,20 @@ impl Call {
         Self { is_checked: true, ..self }
     }
 
+    /// The same call, with `prefix` before each key, also those in its argument.
+    pub(super) fn prefixed(mut self, prefix: &str) -> Self {
+        let keys: Vec<&mut Value> = match (self.f, &mut self.value) {
+            ("txn", Value::Array(steps)) => steps.iter_mut().filter_map(|step| step.get_mut(1)).collect(),
+            ("balances", Value::Array(accounts)) => accounts.iter_mut().collect(),
+            ("transfer", Value::Object(fields)) => fields.values_mut().collect(),
+            _ => Vec::new(),
+        };
+        let texts =
+            keys.into_iter().filter_map(|key| if let Value::String(text) = key { Some(text) } else { None });
+        texts.chain(&mut self.key).for_each(|key| key.insert_str(0, prefix));
+        self
+    }
+
     /// A call without key, argument or result, such as `set-up`.
     #[must_use]
     pub fn bare(f: &'static str) -> Self {

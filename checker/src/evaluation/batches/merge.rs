@@ -166,7 +166,7 @@ fn order_findings(check: &str, report: &mut Report) {
         !kinds.insert(FindingClass::of(finding)) && *count > LISTED
     });
     let unlisted = unlisted.collect();
-    note_unlisted(&mut report.findings, unlisted);
+    note_unlisted(report, unlisted);
 }
 
 fn add_summands(sum: &mut Finished, other: &mut Finished) {
@@ -184,6 +184,9 @@ fn add_reports(report: &mut Report, other: Report) {
     report.unchecked = other.unchecked.and(report.unchecked.take());
     report.findings.extend(other.findings);
     report.reach.extend(other.reach);
+    for (name, origins) in other.unlisted_origins {
+        report.unlisted_origins.entry(name).or_default().extend(origins);
+    }
     add_new(&mut report.unknown, other.unknown);
     add_new(&mut report.notes, other.notes);
     other

@@ -12,7 +12,6 @@ use growler_results::files::run::RunError;
 use growler_results::verdict::Verdict;
 
 use super::outcome::Outcome;
-use crate::checking::baseline::planner_to_record;
 
 /// What the runs that can be trusted add to the `given` baseline, for `audit.json`.
 pub(super) fn records(outcomes: &[Outcome], given: Option<&BaselineFile>) -> BTreeMap<String, Record> {
@@ -22,9 +21,7 @@ pub(super) fn records(outcomes: &[Outcome], given: Option<&BaselineFile>) -> BTr
         if outcome.limitation().is_some() {
             records.remove(workload);
         } else if let Some(observed) = trusted_record(outcome) {
-            let record = records.entry(workload.to_owned()).or_default();
-            record.absorb(observed);
-            record.planner = outcome.test.as_ref().and_then(|test| planner_to_record(record.planner, test));
+            records.entry(workload.to_owned()).or_default().absorb(observed);
         }
     }
     records

@@ -13,16 +13,24 @@ use growler_checker::verdict::stats::{Stat, Stats};
 use growler_results::baseline::Changes;
 use growler_results::files::audit::Answer;
 use growler_results::files::recording::{Reading, Recording};
-use growler_results::files::suite::Run;
+use growler_results::files::suite::{Row, Run, SuiteFile};
 use growler_results::verdict::{Limitation, Verdict};
 use growler_results::{Results, RunFolder, TestFile};
 use growler_workloads::audit::{Attribution, Evidence, Guarantee, attribute};
+use itertools::Itertools;
 
+use super::groups::JOINER;
+use super::selection::Selection;
 use crate::spec::API;
 
 pub(super) struct Outcome {
     pub(super) guarantee: &'static Guarantee,
+    /// The position of its row in the suite. `None` if the suite has none.
+    pub(super) row: Option<usize>,
+    /// Its run. In a group, that is the part which concerns this workload.
     pub(super) run: Run,
+    /// Why it did not run beside the other workloads of its group.
+    omission: Option<Limitation>,
     pub(super) results: Option<Results>,
     pub(super) test: Option<TestFile>,
     /// The findings of a violation, or those that the plan or a baseline allowed, each with what attribution needs of it.
@@ -49,14 +57,65 @@ impl Finding<'_> {
 }
 
 impl Outcome {
-    /// Reads a run of the suite in `directory`. If that fails, its verdict stands, and its first reason says why.
-    pub(super) fn read(guarantee: &'static Guarantee, run: Run, directory: &Path) -> Self {
-        let path = run.run.as_ref().map(|run| directory.join(run));
-        let mut outcome = Self { guarantee, run, results: None, test: None, evidence: Vec::new() };
-        if let Some(Err(error)) = path.map(|path| outcome.load(&path)) {
-            outcome.run.reasons.insert(0, format!("the files of the run cannot be read: {error}"));
+    /// Reads the runs of the selected guarantees, from the suite in `directory`.
+    pub(super) fn read_all(suite: &SuiteFile, selection: &Selection, directory: &Path) -> Vec<Self> {
+        let mut outcomes = Vec::new();
+        for guarantee in selection.guarantees() {
+            let rows = suite
+                .rows
+                .iter()
+                .positions(|row| row.name.split(JOINER).any(|one| one == guarantee.workload));
+            let rows = Vec::from_iter(rows.map(Some));
+            for row in if rows.is_empty() { vec![None] } else { rows } {
+                let (run, omission) = (Run::default(), None);
+                let mut outcome =
+                    Self { guarantee, row, run, omission, results: None, test: None, evidence: Vec::new() };
+                // If its files are damaged, the run's verdict stands.
+                if let Some(Err(error)) = row.map(|position| outcome.read(&suite.rows[position], directory)) {
+                    outcome.run.reasons.insert(0, format!("the files of the run cannot be read: {error}"));
+                }
+                outcomes.push(outcome);
+            }
         }
-        outcome
+        outcomes
+    }
+
+    fn read(&mut self, row: &Row, directory: &Path) -> anyhow::Result<()> {
+        self.run = row.runs.first().cloned().unwrap_or_default();
+        let Some(relative) = self.run.run.clone() else { return Ok(()) };
+        let name = self.guarantee.workload;
+        if row.name == name {
+            return self.load(&directory.join(relative));
+        }
+
+        let folder = RunFolder::open(&directory.join(&relative))?;
+        let all = read_results(folder.path())?;
+        if row.name.split(JOINER).next() == Some(name) {
+            self.adopt(&all.of_lead());
+            return self.load(folder.path());
+        }
+        if let Some(companion) = all.companions.iter().find(|companion| companion.workload == name) {
+            self.adopt(&companion.results);
+            self.run.run = Some(format!("{relative}/workloads/{name}"));
+            return self.load(folder.of_companion(name)?.path());
+        }
+
+        // Unless it was left out, the run failed before its load, and that verdict stands.
+        let mut test: TestFile = folder.read_json(&folder.test_json())?.unwrap_or_default();
+        self.run.stats = None;
+        if let Some(omission) = test.omitted_workloads.remove(name) {
+            let is_lost = all.reasons.iter().any(|reason| reason.workload.as_deref() == Some(name));
+            self.run.verdict = Some(if is_lost { Verdict::Violation } else { Verdict::Usage });
+            (self.run.also, self.run.reasons) = (Vec::new(), vec![omission.why]);
+            self.omission = Some(omission.limitation);
+        }
+        Ok(())
+    }
+
+    /// Replaces what the suite recorded of a whole group with the results of one workload.
+    fn adopt(&mut self, results: &Results) {
+        (self.run.verdict, self.run.stats) = (Some(results.verdict), Some(results.stats));
+        (self.run.also, self.run.reasons) = (results.also.clone(), results.reason_texts());
     }
 
     fn load(&mut self, run: &Path) -> anyhow::Result<()> {
@@ -64,7 +123,7 @@ impl Outcome {
         let folder = RunFolder::open(run)?;
         self.test = folder.read_json(&folder.test_json()).ok().flatten();
 
-        let results: &Results = self.results.insert(read_results(run)?);
+        let results: &Results = self.results.insert(read_results(run)?.of_lead());
         let is_violation = self.run.verdict == Some(Verdict::Violation);
         let mut found: Vec<_> = results.findings_of_all_checks().cloned().collect();
         found.retain(|finding| {
@@ -101,7 +160,7 @@ impl Outcome {
 
     /// The limitation that kept the run from starting its load, if any.
     pub(super) fn limitation(&self) -> Option<Limitation> {
-        limitation(self.results.as_ref()?)
+        self.omission.or_else(|| limitation(self.results.as_ref()?))
     }
 
     /// The number of checked requests for each feature of the API. Empty unless the check `api` ran.

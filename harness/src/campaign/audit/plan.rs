@@ -13,9 +13,10 @@ use growler_workloads::descriptor::{Descriptor, TableKind};
 use serde_json::json;
 
 use super::budget::Budget;
+use super::groups::{self, Group};
+use super::outcome;
 use super::run_options::{RunOptions, Sharing};
 use super::selection::{Selection, is_opt_in};
-use super::{goals, outcome};
 use crate::campaign::suite::{self, Overrides, Ready, Seeds};
 use crate::run::{Allowance, CAP_FLAGS};
 use crate::spec::{API, BaselineOptions, Endpoints, PLAN_RANDOM, Restores, duration};
@@ -53,7 +54,7 @@ pub(crate) enum ApiCases {
 /// The runs of an audit.
 #[derive(Debug)]
 pub(crate) struct Plan {
-    guarantees: Vec<&'static Guarantee>,
+    runs: Vec<Group>,
     pub(crate) parallel: u32,
     /// The position of the run that takes none of the `parallel` slots.
     beside: Option<usize>,
@@ -65,13 +66,32 @@ pub(crate) struct Plan {
     /// Each run's time for its load and its checks.
     load: Duration,
     check: Duration,
-    /// The longest load of the runs that pursue goals. None if no run does.
+    /// The longest load of the runs with scenarios. None if there are none, or if `--time` gives them `load` too.
     longest: Option<Duration>,
 }
 
 impl Plan {
     /// Fits the load and checks of these guarantees into `time`.
     pub(crate) fn new(guarantees: Vec<&'static Guarantee>, time: Option<Duration>, overlap: Overlap) -> Self {
+        Self::of_runs(guarantees.into_iter().map(Group::alone).collect(), time, overlap)
+    }
+
+    /// The same, with the workloads in groups under scenarios.
+    pub(crate) fn in_groups(
+        guarantees: &[&'static Guarantee],
+        time: Option<Duration>,
+        overlap: Overlap,
+    ) -> Self {
+        let plan = Self::of_runs(Group::all(guarantees), time, overlap);
+        let groups = plan.runs.iter().filter(|run| run.has_scenarios).count();
+        let others = plan.runs.len() - groups - usize::from(plan.beside.is_some());
+        let others = (plan.load + plan.check, rounds(others, plan.parallel, plan.last) as u32);
+        let longest = groups::longest_load(groups as u32, plan.parallel, others);
+        Self { longest: Some(longest).filter(|_| groups > 0 && time.is_none()), ..plan }
+    }
+
+    fn of_runs(all: Vec<Group>, time: Option<Duration>, overlap: Overlap) -> Self {
+        let guarantees = Vec::from_iter(all.iter().map(|run| run.lead));
         let count = |runs: usize| u32::try_from(runs).unwrap_or(u32::MAX).max(1);
         let most = if overlap == Overlap::Serial { 1 } else { PARALLEL };
         let is_beside = |row: &Guarantee| {
@@ -90,7 +110,7 @@ impl Plan {
         let tenths = |time: Duration| Duration::new(time.as_secs(), time.subsec_millis() / 100 * 100_000_000);
         // What remains is for reading the history back, which the limit of the checks does not cover.
         Self {
-            guarantees,
+            runs: all,
             parallel,
             beside,
             last,
@@ -100,33 +120,6 @@ impl Plan {
             check: tenths(slot * 3 / 10),
             longest: None,
         }
-    }
-
-    /// Lets the workloads that can pursue goals do so, ahead of the others.
-    pub(crate) fn pursuing_goals(self) -> Self {
-        let name_at = |position: Option<usize>| position.map(|at| self.guarantees[at].workload);
-        let (beside, last) = (name_at(self.beside), name_at(self.last));
-        let (long, short): (Vec<_>, Vec<_>) =
-            self.guarantees.iter().copied().partition(|one| goals::can_pursue(one));
-
-        let count = |runs: usize| u32::try_from(runs).unwrap_or(u32::MAX);
-        let runs = goals::Runs {
-            long: count(long.len()),
-            short: count(short.len() - beside.iter().chain(&last).count()),
-            has_last: last.is_some(),
-            short_time: self.load + self.check,
-            parallel: self.parallel,
-        };
-        let longest = (!long.is_empty()).then(|| runs.longest_load());
-
-        let guarantees = [long, short].concat();
-        let position = |name: Option<&str>| guarantees.iter().position(|one| Some(one.workload) == name);
-        Self { beside: position(beside), last: position(last), longest, guarantees, ..self }
-    }
-
-    /// The longest load of this run, if it pursues goals.
-    fn longest_load(&self, guarantee: &Guarantee) -> Option<Duration> {
-        self.longest.filter(|_| goals::can_pursue(guarantee))
     }
 
     pub(crate) fn with_baseline(self, known: BaselineOptions) -> Self {
@@ -150,7 +143,7 @@ impl Plan {
         seed: u64,
     ) -> BTreeMap<String, String> {
         let mut reasons = BTreeMap::new();
-        for &guarantee in &self.guarantees {
+        for guarantee in self.runs.iter().flat_map(Group::members) {
             let name = guarantee.workload;
             if selection.is_optional(name)
                 && let Some(why) = self.obstacle(guarantee, options, seed)
@@ -169,7 +162,7 @@ impl Plan {
             return Some("it needs tables of its own".to_owned());
         }
         if let Err(error) = (Self {
-            guarantees: vec![guarantee],
+            runs: vec![Group::alone(guarantee)],
             beside: None,
             last: None,
             known: BaselineOptions::default(),
@@ -231,7 +224,7 @@ impl Plan {
 
     /// How many runs follow each other in one slot.
     fn rounds(&self) -> usize {
-        rounds(self.guarantees.len() - usize::from(self.beside.is_some()), self.parallel, self.last)
+        rounds(self.runs.len() - usize::from(self.beside.is_some()), self.parallel, self.last)
     }
 
     /// Without a `division` of the budget and the load, the runs get equal parts.
@@ -243,21 +236,22 @@ impl Plan {
         seed: u64,
         division: Option<(&Budget<'_>, &[Duration])>,
     ) -> anyhow::Result<(Ready, Vec<String>)> {
-        let Self { guarantees, parallel, beside, .. } = self;
-        let runs = guarantees.len();
+        let Self { parallel, beside, .. } = self;
+        let runs = self.runs.len();
         let extra =
-            beside.map(|at| format!(", and {} beside them", guarantees[at].workload)).unwrap_or_default();
+            beside.map(|at| format!(", and {} beside them", self.runs[at].name())).unwrap_or_default();
         let origin = if self.longest.is_some() { "each other run gets" } else { origin };
         let times = format!(
             "{origin} {load:?} of load and {check:?} of checking ({runs} in all, {parallel} at a time{extra})"
         );
-        let tables =
-            Vec::from_iter(guarantees.iter().filter_map(|guarantee| guarantee.descriptor()?.tables()));
+        let tables = Vec::from_iter(
+            self.runs.iter().flat_map(Group::members).filter_map(|one| one.descriptor()?.tables()),
+        );
         let mut limits: Vec<_> = std::iter::once(times).chain(options.deadlines(&tables)).collect();
         if let Some(longest) = self.longest {
-            let long = guarantees.iter().filter(|one| goals::can_pursue(one)).map(|one| one.workload);
+            let groups = self.runs.iter().filter(|run| run.has_scenarios).count();
             let runs_all_cases = self.cases.is_some() || self.known.baseline.is_some();
-            limits.insert(0, goals::announcement(&Vec::from_iter(long), longest, runs_all_cases));
+            limits.insert(0, groups::announcement(groups, longest, runs_all_cases));
         }
 
         let mut text = format!("name = \"audit\"\nparallel = {parallel}\n[defaults]\n");
@@ -282,18 +276,16 @@ impl Plan {
             }
         }
         let mut longer = Vec::new();
-        for (at, guarantee) in guarantees.iter().enumerate() {
-            let name = guarantee.workload;
+        for (at, run) in self.runs.iter().enumerate() {
+            let (guarantee, name) = (run.lead, run.name());
             let ahead = at - beside.iter().chain(&self.last).filter(|other| **other < at).count();
             let own = if ahead < *parallel as usize || *beside == Some(at) { first.as_str() } else { "" };
-            write!(text, "[[test]]\nname = \"{name}\"\n[test.options]\nworkload = \"{name}\"\n{own}")?;
-            text.push_str(&caps[at]);
-            if let Some(longest) = self.longest_load(guarantee) {
-                writeln!(text, "longest-load = \"{}s\"", longest.as_secs())?;
+            write!(text, "[[test]]\nname = \"{name}\"\n[test.options]\n{own}{}", caps[at])?;
+            text.push_str(&self.options_of(run, check, options));
+            if self.longest.is_some() && run.has_scenarios {
                 continue;
             }
 
-            text.push_str(&self.short_run_options(name, check, options));
             let needed = least_load(guarantee, options);
             let part = division.map_or(load, |(_, loads)| loads[at]);
             let cases = self.cases.as_ref().filter(|_| name == API);
@@ -321,19 +313,25 @@ impl Plan {
         Ok((self.parse(&text, seed)?, limits))
     }
 
-    /// The lines of the suite's file that only the runs without goals have.
-    fn short_run_options(&self, workload: &str, check: Duration, options: &RunOptions) -> String {
-        let mut lines = Vec::new();
-        if options.get("plan").is_none() {
+    /// The lines of the suite's file that choose the workloads of a run, and how it injects faults and checks.
+    fn options_of(&self, run: &Group, check: Duration, options: &RunOptions) -> String {
+        let mut lines = vec![format!("workload = \"{}\"\n", run.lead.workload)];
+        if !run.companions.is_empty() {
+            let names = Vec::from_iter(run.companions.iter().map(|one| one.workload));
+            lines.push(format!("optional-workloads = {}\n", json!(names)));
+        }
+        if !run.has_scenarios && options.get("plan").is_none() {
             lines.push(format!("plan = \"{PLAN_RANDOM}\"\n"));
         }
         // The number of its cases does not depend on `--time`, so `api` then checks them as `growler test` would.
-        let has_cases = workload == API && (self.known.baseline.is_some() || self.cases.is_some());
-        if !has_cases {
-            lines.push(format!("check-time = \"{}ms\"\n", check.as_millis()));
+        let has_cases = run.lead.workload == API && (self.known.baseline.is_some() || self.cases.is_some());
+        match self.longest.filter(|_| run.has_scenarios) {
+            Some(longest) => lines.push(format!("longest-load = \"{}s\"\n", longest.as_secs())),
+            None if has_cases => (),
+            None => lines.push(format!("check-time = \"{}ms\"\n", check.as_millis())),
         }
         // The run still decides its own guarantee, and the audit counts the finding.
-        if PROBE_REMOVAL.contains(&workload) {
+        if run.members().any(|one| PROBE_REMOVAL.contains(&one.workload)) {
             lines.push(format!("allow = [\"{ATTRIBUTE_NOT_REMOVED}\"]\n"));
         }
         lines.concat()

@@ -77,10 +77,6 @@ impl RunOptions {
         self.0.iter().any(|(_, sharing, _)| matches!(sharing, Sharing::Cap(_)))
     }
 
-    pub(crate) fn has_plan(&self) -> bool {
-        self.get("plan").is_some()
-    }
-
     /// A sentence for each wait that runs on these kinds of table have, with its deadline.
     pub(super) fn deadlines(&self, tables: &[TableKind]) -> impl Iterator<Item = String> {
         let waits = definitions().filter(|(name, ..)| tables.iter().any(|table| has_wait(*table, name)));

@@ -12,6 +12,7 @@ use growler_results::views::suite::{junit, page};
 use growler_results::views::summary::data::Summary;
 use growler_results::views::summary::text::Layout;
 use growler_workloads::GUARANTEES;
+use growler_workloads::audit::Guarantee;
 use serde_json::{Value, json};
 
 use super::*;

@@ -107,6 +107,10 @@ fn anomalies(results: &Results) -> impl Iterator<Item = &Anomaly> {
 
 /// Whether a run found this anomaly, or a special case of it, beyond what its baseline covers.
 pub(crate) fn shows(results: &Results, anomaly: &str) -> bool {
+    results.of_each_workload().any(|results| shows_itself(results, anomaly))
+}
+
+fn shows_itself(results: &Results, anomaly: &str) -> bool {
     results
         .findings_of_all_checks()
         .filter(|finding| !finding.passes_baseline())
@@ -199,6 +203,30 @@ impl Original {
         })
     }
 
+    /// Leaves out every workload but the first that showed the anomaly, and returns whether there were others.
+    pub(crate) fn narrow_to_workload(&mut self, anomaly: &str) -> Result<bool, CommandError> {
+        let has_several = !self.spec.workloads.companions.is_empty();
+        let Some((name, results)) = self.finder(anomaly).filter(|_| has_several) else { return Ok(false) };
+        let name = name.unwrap_or(self.spec.workload.name).to_owned();
+        let promise = results.promise.clone();
+
+        self.arguments.remove("optional-workloads");
+        if name != self.spec.workload.name {
+            self.arguments.remove("slo");
+        }
+        self.arguments.set("workload", &name);
+        self.arguments.set("promise", &promise);
+        self.spec = TestSpec::of(&self.arguments.options().usage()?)?;
+        Ok(true)
+    }
+
+    /// The results of the first workload that showed the anomaly, with its name unless it is the run's first.
+    fn finder(&self, anomaly: &str) -> Option<(Option<&str>, &Results)> {
+        let lead = self.results.as_ref()?;
+        let others = lead.companions.iter().map(|other| (Some(other.workload.as_str()), &other.results));
+        std::iter::once((None, lead)).chain(others).find(|(_, results)| shows_itself(results, anomaly))
+    }
+
     /// Drops `--expect`, so that a run without the anomaly passes.
     pub(crate) fn expect_nothing(&mut self) {
         self.arguments.remove("expect");
@@ -243,17 +271,20 @@ impl Original {
 
     /// When the recorded run showed the anomaly, in nanoseconds since its main phase began. Only a hint for the search.
     pub(crate) fn finding_times(&self, anomaly: &str) -> Vec<u64> {
+        let finder = self.finder(anomaly);
+        let folder = match finder {
+            Some((Some(name), _)) => self.folder.of_companion(name).ok(),
+            _ => Some(self.folder.clone()),
+        };
         let history =
-            self.folder.find_history().and_then(|path| Recording::read(&path, Reading::default()).ok());
-        let events = history
-            .as_ref()
-            .and_then(|history| history.around(self.results.as_ref()?).ok())
-            .unwrap_or_default();
+            folder.and_then(|folder| Recording::read(&folder.find_history()?, Reading::default()).ok());
+        let results = finder.map(|(_, results)| results);
+        let events = history.as_ref().and_then(|history| history.around(results?).ok()).unwrap_or_default();
         let time = |found: &Anomaly| {
             let position = events.binary_search_by_key(found.ops.iter().max()?, |event| event.index).ok()?;
             Some(events[position].time.saturating_sub(self.main_start_ns))
         };
-        let found = self.results.iter().flat_map(anomalies).filter(|found| admits(anomaly, &found.kind));
+        let found = results.into_iter().flat_map(anomalies).filter(|found| admits(anomaly, &found.kind));
         let of_nodes = self.node_failures.iter().filter(|(kind, _)| admits(anomaly, kind));
         found.filter_map(time).chain(of_nodes.map(|(_, at)| at.saturating_sub(self.main_start_ns))).collect()
     }
@@ -383,7 +414,8 @@ fn faults(plan: &StoredPlan, main_start_ns: u64) -> Vec<FaultEntry> {
 fn most_frequent(results: &Results, test: &TestFile) -> Option<String> {
     let allowed = recorded_expectations(test, results).allow;
     let mut counts: BTreeMap<&str, usize> = BTreeMap::new();
-    for found in anomalies(results).filter(|found| !allowed.iter().any(|name| admits(name, &found.kind))) {
+    let all = results.of_each_workload().flat_map(anomalies);
+    for found in all.filter(|found| !allowed.iter().any(|name| admits(name, &found.kind))) {
         *counts.entry(&found.kind).or_default() += 1;
     }
     if results.baseline.is_some() {

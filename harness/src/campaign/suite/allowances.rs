@@ -44,6 +44,6 @@ fn complete_results(run: &Run, folder: &SuiteFolder) -> Option<Results> {
 }
 
 fn has(results: &Results, allowed: &str) -> bool {
-    let mut names = results.findings.iter().flat_map(Finding::names);
+    let mut names = results.of_each_workload().flat_map(|one| &one.findings).flat_map(Finding::names);
     names.any(|name| admits(allowed, name))
 }

@@ -20,7 +20,7 @@ pub(super) fn checked(row: &PlannedRow, seeds: &[u64], allows_untimed: bool) -> 
         let spec = TestSpec::of(&options).and_then(|spec| crate::run::check(&spec));
         spec.map_err(|e| anyhow!(e.describe()))?;
         for promise in &row.record.measure {
-            check_measure(&options.workload, promise)?;
+            check_measure(options.lead(), promise)?;
         }
     }
     Ok(arguments)

@@ -89,6 +89,11 @@ impl Settings {
         test.time = Some(total.map_or(options.window, |total| total.min(options.window)));
         test.plan.get_or_insert_with(|| crate::spec::PLAN_RANDOM.into());
         test.rate = test.rate.or((!test.endpoint.is_empty()).then_some(CANARY_RATE));
+        if test.workload.len() > 1 {
+            return Err(anyhow::anyhow!("--workload: a watch runs one workload; start a watch for each"))
+                .usage();
+        }
+        test.workload = vec![test.lead().to_owned()];
         let mut spec = TestSpec::of(&test)?;
         check(&options, &spec).usage()?;
         spec.fail_fast = true;

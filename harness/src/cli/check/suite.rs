@@ -175,7 +175,7 @@ fn other_model(recorded: &Results, results: &Results) -> Option<String> {
 }
 
 fn names(results: &Results) -> BTreeSet<&str> {
-    results.findings.iter().map(Finding::name).collect()
+    results.of_each_workload().flat_map(|one| &one.findings).map(Finding::name).collect()
 }
 
 /// This process's arguments for checking one run: with `run` in place of the suite's path `given`, and with `--json`.

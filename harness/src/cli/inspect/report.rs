@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 
 use clap::Args;
+use growler_results::TestFile;
 use growler_results::files::directory::ResultDirectory;
 use growler_results::files::recording::Reading;
 use growler_results::files::run::{RunFolder, read_json};
@@ -42,8 +43,13 @@ impl ReportCommand {
         let folder = RunFolder::open(&self.run).usage()?;
         let memory = MemoryLimit::watch(None);
         let limits = Limits::within(memory.room());
+        let test: Option<TestFile> = folder.read_json(&folder.test_json()).unwrap_or_default();
         let build = move || {
-            Reading { limits, progress: &reading_progress(say), ..Reading::default() }.build_report(&folder)
+            let reading = Reading { limits, progress: &reading_progress(say), ..Reading::default() };
+            for workload in test.iter().flat_map(|test| &test.other_workloads) {
+                reading.build_report(&folder.of_companion(workload)?)?;
+            }
+            reading.build_report(&folder)
         };
         let page = memory.run(build).map_err(anyhow::Error::msg).environment()?.usage()?;
         crate::cli::print(&page.display().to_string());

@@ -24,7 +24,7 @@ pub(crate) struct ReproCommand {
     #[arg(value_name = "RUN")]
     run: PathBuf,
 
-    /// The finding's number in the run's report [default: 1; of an audit or a suite, each distinct finding]
+    /// The finding's number in the run's report [default: the most severe of any workload; of an audit or a suite, each distinct finding]
     #[arg(long, value_name = "N")]
     finding: Option<usize>,
 
@@ -41,7 +41,11 @@ impl ReproCommand {
             return self.run_on_suite(&folder, &suite);
         }
         let folder = RunFolder::open(&self.run).usage()?;
-        let repro = Repro::of(&folder, self.finding.unwrap_or(1)).usage()?;
+        let found = match self.finding {
+            Some(number) => Repro::of(&folder, number).map(|repro| (repro, folder)),
+            None => Repro::of_first(&folder),
+        };
+        let (repro, folder) = found.usage()?;
         let report = write(&repro, &self.out.unwrap_or_else(|| folder.path().join("repro")))?;
         let mut lines = vec![
             format!("finding {} of {}: {}", repro.number, repro.findings, repro.title),

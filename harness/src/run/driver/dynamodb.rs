@@ -13,6 +13,7 @@ mod windowed;
 use std::sync::Arc;
 use std::time::Duration;
 
+use anyhow::Context;
 use async_trait::async_trait;
 use growler_checker::finding::Note;
 use growler_checker::verdict::Check;
@@ -93,13 +94,26 @@ impl DynamoDb {
         run: &mut Run,
         system: &System,
         connector: &Connector,
+        tables: Tables,
+    ) -> anyhow::Result<Self> {
+        let (spec, endpoints) = (&run.spec, system.endpoints());
+        let [requests, write_units, read_units] = spec.load.caps;
+        let reads = |lane: &TestSpec| {
+            final_reads(Mode::of(&lane.promise), endpoints.len() as u64) * expected_keys(lane)
+        };
+        let caps = Caps::new(requests, write_units, read_units).keeping(spec.lanes().iter().map(reads).sum());
+        let clients = connector.factory(endpoints, spec.load.timeout, caps)?;
+        Self::with_clients(run, system, connector, clients, tables)
+    }
+
+    fn with_clients(
+        run: &mut Run,
+        system: &System,
+        connector: &Connector,
+        clients: ClientFactory,
         mut tables: Tables,
     ) -> anyhow::Result<Self> {
-        let (spec, endpoints) = (run.spec.clone(), system.endpoints());
-        let [requests, write_units, read_units] = spec.load.caps;
-        let reads = final_reads(Mode::of(&spec.promise), endpoints.len() as u64);
-        let caps = Caps::new(requests, write_units, read_units).keeping(reads * expected_keys(&spec));
-        let clients = connector.factory(endpoints, spec.load.timeout, caps)?;
+        let spec = run.spec.clone();
         let prefix = tables.prefix.clone();
         let canary = Arc::new(Canary::new(&tables));
         run.test.neighbours = noise::separate(&spec, &mut tables);
@@ -191,6 +205,7 @@ fn failure(error: &SetUpError) -> SetUpFailure {
             |why| SetUpFailure::Limited(Limitation::Untestable, why)
         }
         SetUpError::Unsupported { limitation: None, .. } => SetUpFailure::Usage,
+        SetUpError::Refused { .. } | SetUpError::NotUnderstood { .. } => SetUpFailure::Rejected,
         _ => SetUpFailure::Environment,
     };
     failure(error.to_string())
@@ -216,21 +231,31 @@ fn prepared(
 #[async_trait]
 impl Driver for DynamoDb {
     async fn set_up(&mut self) -> Result<Prepared, SetUpFailure> {
+        let is_lead = !self.spec.is_companion();
         let Self { workload, client, canary, tracker, marks, journal, exchanges, route, search, .. } = self;
         let workload = Arc::get_mut(workload).expect("no executor is opened before the set-up");
         let set_up = exchange::capturing(async {
-            if let Some(leader) = route.leader() {
+            if let Some(leader) = route.leader().filter(|_| is_lead) {
                 search.run(leader, canary).await?;
             }
             workload.set_up(client).await?;
-            canary.create_table(client).await?;
-            marks.get_mut().spawn(keep_marking(Arc::clone(canary), Arc::clone(client)));
-            let keys = canary.find_keys(client, client.nodes()).await?;
+            let mut keys = Vec::new();
+            if is_lead {
+                canary.create_table(client).await?;
+                marks.get_mut().spawn(keep_marking(Arc::clone(canary), Arc::clone(client)));
+                keys = canary.find_keys(client, client.nodes()).await?;
+            }
             let notes = workload.probe(client, &*journal).await?;
             exchanges.record_set_up(exchange::take());
             Ok(prepared(workload, journal, keys, notes))
         });
         tracker.track(set_up).await.map_err(|error| failure(&error))
+    }
+
+    fn companion(&self, run: &mut Run, system: &System) -> anyhow::Result<Box<dyn Driver>> {
+        let connector = run.connector.clone().context("the run has no AWS settings")?;
+        let tables = self.shape.tables.clone();
+        Ok(Box::new(Self::with_clients(run, system, &connector, self.clients.clone(), tables)?))
     }
 
     fn executor(&self, node: usize) -> anyhow::Result<Box<dyn Executor>> {
@@ -253,8 +278,11 @@ impl Driver for DynamoDb {
     }
 
     async fn tear_down(&self) -> Vec<Note> {
-        let mut notes = Vec::from_iter(self.delay().filter(|_| self.lapse().is_none()).map(Note::remark));
         self.clients.caps().begin_clean_up();
+        if self.spec.is_companion() {
+            return self.remove_tables().await;
+        }
+        let mut notes = Vec::from_iter(self.delay().filter(|_| self.lapse().is_none()).map(Note::remark));
         self.marks.lock().await.shutdown().await;
         notes.extend(self.remove_tables().await);
         notes.extend(adaptation::odd_shapes(&self.clients.odd_shapes()).into_iter().map(Note::remark));

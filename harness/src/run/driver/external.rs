@@ -25,37 +25,37 @@ mod pool;
 mod process;
 mod request_faults;
 mod session;
+mod set_up;
 
-use std::collections::BTreeMap;
 use std::hash::{BuildHasher, RandomState};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use async_trait::async_trait;
-use futures_util::future::{join_all, try_join_all};
+use futures_util::future::join_all;
 use growler_checker::finding::{Note, NoteKind};
 use growler_checker::verdict::Check;
-use growler_clock::Moment;
 use growler_nemesis::cluster::Cluster;
+use growler_results::verdict::Choice;
 use growler_results::verdict::errors::RequestError;
 use growler_results::verdict::node_events::Round;
 use growler_workloads::dynamodb::Endpoint;
+use growler_workloads::dynamodb::mishaps::Mishaps;
 use growler_workloads::external::protocol::{Call, Reply};
 use growler_workloads::external::{ExternalWorkload, error_name};
-use growler_workloads::probe::WHOLE;
 use growler_workloads::tables::Tables;
-use growler_workloads::workload::{BACK_OFF, Executor, Generator, Service};
+use growler_workloads::workload::{Executor, Generator, Service};
 use parking_lot::Mutex;
 use reqwest::Url;
 
 use self::binding::CustomWorkload;
-use self::client::{Client, ClientError, Launcher, Trouble};
+use self::client::{Client, Launcher, Trouble};
 use self::hindrances::Hindrances;
 use self::pool::{Pool, Shared, Worker, nodes_in_use};
 use self::request_faults::RequestFaults;
 use super::fault_target::WithClients;
-use super::{Criteria, Driver, PROBE_KEY, Prepared, SetUpFailure, impatient, leadership};
+use super::{Criteria, Driver, PROBE_KEY, Prepared, SetUpFailure, impatient};
 use crate::clock::RunClock;
 use crate::run::Run;
 use crate::run::shape::shape;
@@ -66,10 +66,6 @@ use crate::target::{Route, System};
 const PATIENCE: u32 = 3;
 /// Otherwise they may take this long, so that a client which cannot work is reported soon.
 const USUAL_PATIENCE: Duration = Duration::from_secs(30);
-/// The most client processes that are started in parallel.
-const AT_ONCE: usize = 8;
-/// The set-up gives up on a request after this many failures of the client itself, such as protocol violations.
-const MOST_BREACHES: u32 = 3;
 /// The URL schemes that use TLS. A client checks such a URL's host name against the server's certificate, so the name cannot be
 /// replaced with the address of growler's proxy.
 const TLS: [&str; 3] = ["https", "rediss", "wss"];
@@ -91,6 +87,8 @@ pub(crate) struct External {
     started: Mutex<Vec<(usize, Shared, bool)>>,
     /// Whether the client may have something to tear down.
     is_set_up: bool,
+    /// Whether the workload is a default one that the client may not serve.
+    is_optional: bool,
     /// The functions that the first client process listed. A client in Rust lists only optional ones.
     functions: Vec<String>,
     probes: AtomicU64,
@@ -103,8 +101,17 @@ pub(crate) struct External {
 impl External {
     /// Creates the driver of this run, and starts the proxies for request faults if the run needs them. No client is started yet.
     pub(crate) fn new(run: &Run, system: &System, source: &UserClient) -> anyhow::Result<Self> {
+        Self::with_mishaps(run, system, source, Arc::default())
+    }
+
+    fn with_mishaps(
+        run: &Run,
+        system: &System,
+        source: &UserClient,
+        mishaps: Arc<Mishaps>,
+    ) -> anyhow::Result<Self> {
         let (spec, mut endpoints) = (&run.spec, system.endpoints());
-        let request_faults = RequestFaults::start(spec, &mut endpoints)?;
+        let request_faults = RequestFaults::start(spec, &mut endpoints, mishaps)?;
         let launcher = Arc::new(Launcher {
             source: source.clone(),
             workload: spec.workload,
@@ -122,7 +129,8 @@ impl External {
             sessions: session::Sessions::default(),
         });
         let prober = |node| Arc::new(tokio::sync::Mutex::new(Client::new(&launcher, node)));
-        let shape = shape(spec, Tables::own(""));
+        let key_prefix = if spec.is_companion() { format!("{}-", spec.workload.name) } else { String::new() };
+        let shape = shape(spec, Tables::own(key_prefix));
         let pool = Pool {
             workload: match spec.custom_model() {
                 Some(model) => Box::new(CustomWorkload { model: model.clone(), shape }),
@@ -143,6 +151,7 @@ impl External {
             orders_sessions: spec.promise == "sequential",
             started: Mutex::default(),
             is_set_up: false,
+            is_optional: spec.workloads.chosen == Some(Choice::Default),
             functions: Vec::new(),
             probes: AtomicU64::new(0),
             probe_keys: Mutex::default(),
@@ -156,39 +165,6 @@ impl External {
         let key = format!("{key}{}", self.probes.fetch_add(1, Ordering::Relaxed));
         self.probe_keys.lock().extend((service == Service::Write).then(|| key.clone()));
         self.pool.workload.probe(service, key)
-    }
-
-    /// Repeats a call of the set-up until it succeeds, through these nodes in turn. `within` limits each attempt. Gives up once
-    /// the time limit of the set-up has passed, or after `MOST_BREACHES` failures of the clients themselves.
-    async fn insist(
-        &self,
-        nodes: &[usize],
-        within: Duration,
-        call: impl Fn() -> Call,
-    ) -> Result<(), SetUpFailure> {
-        let (launcher, began) = (&self.pool.launcher, Moment::now());
-        let (mut attempts, mut breaches) = (0, 0);
-        loop {
-            let (node, call) = (nodes[attempts % nodes.len()], call());
-            let is_late = || began.elapsed() >= launcher.patience;
-            match self.pool.probers[node].lock().await.call(&call, within).await {
-                Ok(Reply::Ok(_)) => return Ok(()),
-                Ok(Reply::Fail(error) | Reply::Info(error)) if is_late() => {
-                    let error: String = error.chars().take(500).collect();
-                    return Err(SetUpFailure::Environment(format!(
-                        "`{}` did not succeed within {:?}; the client of {} said: {error}",
-                        call.function(),
-                        launcher.patience,
-                        launcher.nodes[node].0,
-                    )));
-                }
-                Ok(_) => (),
-                Err(e) if is_late() || breaches + 1 == MOST_BREACHES => return Err(e.into()),
-                Err(_) => breaches += 1,
-            }
-            attempts += 1;
-            tokio::time::sleep(BACK_OFF).await;
-        }
     }
 
     /// Takes an unused client of `node` that the set-up started, or else creates one.
@@ -222,19 +198,6 @@ impl External {
     }
 }
 
-impl From<ClientError> for SetUpFailure {
-    fn from(e: ClientError) -> Self {
-        match e.trouble {
-            Trouble::Incompatible => Self::Usage(format!("the client {}", e.what)),
-            Trouble::NotRunning | Trouble::Breach(_) | Trouble::Bug => Self::Environment(e.report),
-        }
-    }
-}
-
-async fn start(client: &Shared) -> Result<(), ClientError> {
-    client.lock().await.start().await
-}
-
 impl Criteria for External {
     fn checks(&self, promise: &str) -> Vec<Box<dyn Check>> {
         self.pool.workload.checks(promise)
@@ -252,52 +215,15 @@ impl Criteria for External {
 #[async_trait]
 impl Driver for External {
     async fn set_up(&mut self) -> Result<Prepared, SetUpFailure> {
-        if let Some(Endpoint { name, .. }) = self.endpoints.iter().find(|endpoint| hides_name(endpoint)) {
-            return Err(SetUpFailure::Usage(format!(
-                "faults put a local proxy before {name}, and an external client could not verify the endpoint's \
-                 TLS certificate through it; use --faults none, or an endpoint without TLS"
-            )));
-        }
-        let pool = Arc::clone(&self.pool);
-        let (nodes, deadline) = (self.members.get_mut().clone(), pool.launcher.deadline());
-        // Start one client first, so that a wrong command is reported once, and a client that must compile does so alone.
-        start(&pool.probers[nodes[0]]).await?;
-        self.is_set_up = true;
-        self.functions = pool.probers[nodes[0]].lock().await.listed_functions().to_vec();
-        if pool.probers[nodes[0]].lock().await.offers("set-up") {
-            self.insist(&nodes, pool.launcher.patience, || Call::bare("set-up")).await?;
-        }
-        if let Some(leader) = self.route.leader() {
-            let found = leadership::find(&*self, leader, &nodes, leader.patience).await;
-            found.map_err(|why| {
-                SetUpFailure::Environment(format!("waited {:?}, and {why}", leader.patience))
-            })?;
-        }
+        self.start_clients().await
+    }
 
-        // Wait until each node serves every kind of request. Those that only the cluster must serve go to its entry node first.
-        let entry = self.route.entry(nodes[0]);
-        let from_entry: Vec<_> =
-            [entry].into_iter().chain(nodes.iter().copied().filter(|node| *node != entry)).collect();
-        let services = pool.workload.services();
-        for &node in &nodes {
-            for &service in services {
-                let through =
-                    if self.route.is_owed_by_each_node(service) { &[node][..] } else { &from_entry };
-                self.insist(through, deadline, || self.probe_call(PROBE_KEY, service)).await?;
-            }
-        }
-        try_join_all(nodes.iter().map(|node| start(&pool.probers[*node]))).await?;
-
-        // Start the workers' clients now, so that no operation waits for a process.
-        let homes =
-            (0..self.concurrency).flat_map(|worker| nodes_in_use(&self.route, nodes[worker % nodes.len()]));
-        let workers: Vec<_> = homes.map(|node| (node, pool.add(node), false)).collect();
-        for some in workers.chunks(AT_ONCE) {
-            try_join_all(some.iter().map(|(_, client, _)| start(client))).await?;
-        }
-        *self.started.get_mut() = workers;
-        let keys = vec![(PROBE_KEY.to_owned(), WHOLE.to_owned())];
-        Ok(Prepared { keys, services, before: Vec::new(), notes: Vec::new(), features: BTreeMap::new() })
+    fn companion(&self, run: &mut Run, system: &System) -> anyhow::Result<Box<dyn Driver>> {
+        let (source, mishaps) = (&self.pool.launcher.source, Arc::clone(&self.request_faults.mishaps));
+        Ok(Box::new(Self {
+            functions: self.functions.clone(),
+            ..Self::with_mishaps(run, system, source, mishaps)?
+        }))
     }
 
     fn executor(&self, node: usize) -> anyhow::Result<Box<dyn Executor>> {

@@ -50,7 +50,17 @@ impl fmt::Display for Limit {
 
 /// Operations per second: `--rate`, or else what the workers reach at the assumed latency.
 fn rate(spec: &TestSpec) -> f64 {
-    spec.load.rate.unwrap_or(spec.load.concurrency as f64 / LATENCY.as_secs_f64())
+    let clients: usize = spec.lanes().iter().map(|lane| lane.load.concurrency).sum();
+    spec.load.rate.unwrap_or(clients as f64 / LATENCY.as_secs_f64())
+}
+
+/// The spec of each workload, with its part of the run's operations.
+pub(super) fn shares(spec: &TestSpec) -> Vec<(TestSpec, f64)> {
+    let with_share = |lane: TestSpec| {
+        let share = rate(&lane) / rate(spec);
+        (lane, share)
+    };
+    spec.lanes().into_iter().map(with_share).collect()
 }
 
 /// The expected number of operations, including surges and the extra load after the last one. For a run that ends with
@@ -86,8 +96,15 @@ pub(super) fn estimate(spec: &TestSpec) -> (Spending, Limit) {
 
 /// What a run would spend without caps, if its load sends `operations` in `time`.
 pub(super) fn uncapped(spec: &TestSpec, operations: f64, time: Duration) -> Spending {
+    let add = |total: Spending, (lane, share): &(TestSpec, f64)| {
+        total.plus(1.0, of_workload(lane, share * operations, time))
+    };
+    shares(spec).iter().fold(SET_UP, add)
+}
+
+fn of_workload(spec: &TestSpec, operations: f64, time: Duration) -> Spending {
     let Cost { per_operation, items, per_item, probes } = cost(spec, operations, time);
-    let mut total = SET_UP.plus(operations, per_operation).plus(items, per_item);
+    let mut total = Spending::default().plus(operations, per_operation).plus(items, per_item);
     total = total.plus(noise::requests(spec), spending(1.0, 0.5, 0.0, 0.5));
     if spec.target.access().is_some_and(|access| access.table.is_some()) {
         total = total.plus(items, spending(1.0, 1.0, 0.0, 0.0));

@@ -7,7 +7,7 @@ use growler_checker::transactions::Isolation;
 use growler_workloads::descriptor::cost::Footprint;
 use nix::sys::statvfs::statvfs;
 
-use super::estimate::{LATENCY, operations};
+use super::estimate::{LATENCY, operations, shares};
 use crate::checking::{needs_whole_history, terms};
 use crate::spec::TestSpec;
 
@@ -25,9 +25,10 @@ struct Size {
 }
 
 impl Size {
-    fn of(spec: &TestSpec) -> Self {
+    /// That of the workload of `spec`, which has this `share` of the operations of `run`.
+    fn of(run: &TestSpec, spec: &TestSpec, share: f64) -> Self {
         let workload = spec.workload.dynamodb;
-        let requests = operations(spec).min(spec.load.caps[0].map_or(f64::INFINITY, |cap| cap as f64));
+        let requests = share * operations(run).min(run.load.caps[0].map_or(f64::INFINITY, |cap| cap as f64));
         let terms = terms(spec);
         Self {
             // A request about several items is an operation for each.
@@ -40,7 +41,7 @@ impl Size {
 
 /// A line that announces checking in batches, if the history is too large for the memory but can be divided.
 pub(super) fn batches(spec: &TestSpec) -> Option<String> {
-    let Size { operations, footprint, is_divisible } = Size::of(spec);
+    let Size { operations, footprint, is_divisible } = Size::of(spec, spec, shares(spec)[0].1);
     let is_too_large = operations * f64::from(footprint.memory_bytes) > crate::memory::available()? as f64;
     (is_divisible && is_too_large)
         .then(|| format!("history: about {operations:.0} operations, checked in batches to fit the memory"))
@@ -48,17 +49,20 @@ pub(super) fn batches(spec: &TestSpec) -> Option<String> {
 
 /// Warnings if this run's history may not fit this machine's memory or disk.
 pub(crate) fn size_warnings(spec: &TestSpec) -> Vec<String> {
-    let Size { operations, footprint, is_divisible } = Size::of(spec);
-    let in_memory = if is_divisible { operations.min(operations_per_group(spec)) } else { operations };
+    let (mut operations, mut memory, mut disk) = (0.0, 0.0, 0.0);
+    for (lane, share) in shares(spec) {
+        let Size { operations: own, footprint, is_divisible } = Size::of(spec, &lane, share);
+        let in_memory = if is_divisible { own.min(operations_per_group(&lane)) } else { own };
+        operations += own;
+        memory += in_memory * f64::from(footprint.memory_bytes);
+        disk += own * f64::from(footprint.disk_bytes) * COPIES;
+    }
 
     let basis = match spec.load.rate {
         Some(rate) => format!("at --rate {rate}"),
         None => format!("assuming a latency of {LATENCY:?}"),
     };
-    let needs = [
-        ("in memory", in_memory * f64::from(footprint.memory_bytes), crate::memory::available()),
-        ("on the disk", operations * f64::from(footprint.disk_bytes) * COPIES, free_disk(spec)),
-    ];
+    let needs = [("in memory", memory, crate::memory::available()), ("on the disk", disk, free_disk(spec))];
     let warning = |(location, needed, available): (&str, f64, Option<u64>)| {
         let [needed, available] = [needed, available? as f64].map(|bytes| bytes / 1e9);
         (needed > available).then(|| format!(

@@ -23,7 +23,7 @@ use growler_workloads::descriptor::cost::{Contribution, Spending};
 use growler_workloads::tables::Tables;
 use growler_workloads::workload::{Context, Invocation, Next};
 
-use super::estimate::{LATENCY, uncapped};
+use super::estimate::{LATENCY, shares, uncapped};
 use crate::clock::nanoseconds;
 use crate::run::faults;
 use crate::run::shape::{is_remote, shape};
@@ -53,6 +53,8 @@ pub(crate) struct Need<'s> {
     pub(super) spec: &'s TestSpec,
     /// What one operation adds, on average, towards `--min-ok` and `--min-exposure`.
     each: Contribution,
+    /// The first workload's part of the operations. Only it must reach `--min-exposure` and the objectives.
+    lead_share: f64,
     /// The operations that `--min-ok` or the most demanding `--slo` needs, and the option that needs them.
     samples: (f64, String),
     /// The seconds that an operation is assumed to take at most.
@@ -66,15 +68,16 @@ pub(crate) struct Need<'s> {
 impl<'s> Need<'s> {
     pub(crate) fn of(spec: &'s TestSpec, min_ok: u64) -> Self {
         let (options, load) = (&spec.options, &spec.load);
-        let builtin = spec.workload.dynamodb.map(|workload| workload.contribution);
-        let mut each = match builtin {
-            Some(each) if spec.client.is_none() => each,
-            _ => Contribution { ok: builtin.map_or(1.0, |each| each.ok.min(1.0)), contended: 0.0 },
+        let lanes = shares(spec);
+        let lead_share = lanes[0].1;
+        let mut each = Contribution {
+            ok: lanes.iter().map(|(lane, share)| share * contribution(lane).ok).sum(),
+            contended: lead_share * contribution(spec).contended,
         };
         let mut samples = (trials(min_ok, each.ok), format!("--min-ok {min_ok}"));
         for objective in &options.slo {
-            let needed =
-                sampled_share(spec, objective).map(|share| trials(objective.samples_needed(), share));
+            let needed = sampled_share(spec, objective)
+                .map(|share| trials(objective.samples_needed(), lead_share * share));
             if let Some(needed) = needed.filter(|needed| *needed > samples.0) {
                 samples = (needed, format!("--slo '{objective}'"));
             }
@@ -97,7 +100,7 @@ impl<'s> Need<'s> {
         let faults =
             faults::plan(spec, nanoseconds(load.warm_up)).map_or(Duration::ZERO, |plan| last_debut(&plan));
         let time = faults.max(spec.workload.min_duration(spec.restores.tolerance)).min(load.time);
-        Self { spec, each, samples, latency, busy, time }
+        Self { spec, each, lead_share, samples, latency, busy, time }
     }
 
     /// The number of operations that `--min-exposure` needs at `rate` operations per second (`None` is unlimited). 0 if the
@@ -106,8 +109,8 @@ impl<'s> Need<'s> {
         let Contribution { ok, contended } = self.each;
         // An operation on several items is open once for each, and those with the most items take longest.
         let width = if ok > 1.0 { 2.0 * ok } else { 1.0 };
-        let is_enforced = rate.is_none_or(|rate| rate * self.latency * width >= OPEN_MIN);
-        let share = if rate.is_some() { contended } else { contended.max(BUSY_CONTENDED) };
+        let is_enforced = rate.is_none_or(|rate| rate * self.lead_share * self.latency * width >= OPEN_MIN);
+        let share = if rate.is_some() { contended } else { contended.max(self.lead_share * BUSY_CONTENDED) };
         if is_enforced && contended > 0.0 { trials(self.spec.options.min_exposure, share) } else { 0.0 }
     }
 
@@ -143,6 +146,14 @@ impl fmt::Display for Need<'_> {
         let reason = if operations > *samples { &contention } else { option };
         write!(f, "about {operations:.0} operations for {reason}")?;
         if self.time.is_zero() { Ok(()) } else { write!(f, ", and a load that lasts {:.0?}", self.time) }
+    }
+}
+
+/// What one operation of the spec's own workload adds.
+fn contribution(spec: &TestSpec) -> Contribution {
+    match spec.workload.dynamodb.map(|workload| workload.contribution) {
+        Some(each) if spec.client.is_none() => each,
+        builtin => Contribution { ok: builtin.map_or(1.0, |each| each.ok.min(1.0)), contended: 0.0 },
     }
 }
 

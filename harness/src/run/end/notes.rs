@@ -1,29 +1,24 @@
 //! What a run notes about its findings, from its options and its faults.
 
 use growler_checker::Evaluation;
-use growler_checker::finding::{Finding, Note, NoteKind};
+use growler_checker::finding::{Finding, Note};
 use growler_checker::verdict::Validity;
 use growler_results::verdict::Reason;
 
 use super::Ending;
 use crate::run::fail_fast;
 
-/// The text of a note on the parts of DynamoDB's API that the default workload does not test.
-const BEYOND_REGISTERS: &str =
-    "conditions, transactions, queries, indexes and streams; `growler audit` tests them";
-
 impl Ending {
     /// Adds the notes and errors that follow from the findings: an unconfirmed alarm of `--fail-fast`, planted bugs that were not
-    /// found, untested APIs, and data that may have been only in memory.
+    /// found, and data that may have been only in memory.
     pub(super) fn note_findings(&mut self, evaluation: &Evaluation) {
         self.run.end.reasons.extend(self.false_alarm(evaluation).map(Reason::internal));
 
-        let found: Vec<_> = evaluation.findings().flat_map(Finding::names).collect();
-        let unseen = self.context.spec.unseen_bugs(&found);
-        self.run.test.notes.splice(0..0, unseen.into_iter().map(Note::remark));
-        if found.is_empty() && self.context.spec.has_default_workload_on_dynamodb() {
-            self.run.test.notes.push(Note::new(NoteKind::NotTested, BEYOND_REGISTERS));
-        }
+        let elsewhere = self.context.companions.iter().flat_map(|companion| &companion.results.findings);
+        let found: Vec<_> = evaluation.findings().chain(elsewhere).flat_map(Finding::names).collect();
+        let unseen =
+            self.context.spec.unseen_bugs(&found).into_iter().filter(|_| self.run.test.chosen.is_none());
+        self.run.test.notes.splice(0..0, Vec::from_iter(unseen.map(Note::remark)));
         if self.may_have_lost_memory(evaluation) {
             self.remark(crate::run::faults::disruptions::IN_MEMORY.to_owned());
         }

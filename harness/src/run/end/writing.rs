@@ -28,6 +28,12 @@ impl Ending {
             None
         });
         let mut results = self.keep(&mut judgement);
+        if self.run.test.chosen.is_some()
+            && let Err(e) = folder.copy_node_records(!results.findings.is_empty())
+        {
+            self.remark(format!("the records of the nodes are incomplete: {e}"));
+            results = self.keep(&mut judgement);
+        }
         if let Some(exchanges) = exchanges
             && let Err(e) = folder.write_json(&folder.exchanges_json(), &exchanges)
         {
@@ -37,15 +43,17 @@ impl Ending {
 
         // Render the report. If that cannot finish, render one without operations.
         let shown = results.clone();
+        let step_summary = self.step_summary();
+        let appended = step_summary.clone();
         let show = move || {
-            let failures = loaded.recording.show(&folder, &shown, step_summary().as_deref());
+            let failures = loaded.recording.show(&folder, &shown, appended.as_deref());
             loaded.recording.verify().map(|()| failures)
         };
         let failures = self.guard.run("the report has no operations", show).await.unwrap_or_else(|reason| {
             loaded.discard();
             judgement.late.push(reason);
             results = self.keep(&mut judgement);
-            Recording::default().show(&self.run.folder, &results, step_summary().as_deref())
+            Recording::default().show(&self.run.folder, &results, step_summary.as_deref())
         });
         if !failures.is_empty() {
             let reasons =
@@ -86,8 +94,9 @@ impl Ending {
         note(folder.write_json(&folder.results_json(), &self.results(judgement)), judgement);
         self.results(judgement)
     }
-}
 
-fn step_summary() -> Option<PathBuf> {
-    std::env::var_os("GITHUB_STEP_SUMMARY").map(PathBuf::from)
+    /// The file that CI shows. The lead's summary covers the companions.
+    fn step_summary(&self) -> Option<PathBuf> {
+        std::env::var_os("GITHUB_STEP_SUMMARY").map(PathBuf::from).filter(|_| self.run.test.chosen.is_none())
+    }
 }

@@ -23,7 +23,7 @@ use super::maintenance::MaintenanceControl;
 use crate::clock::{RunClock, nanoseconds};
 use crate::run::Run;
 use crate::run::load::Load;
-use crate::run::load::burst::Bursts;
+use crate::run::load::burst::{AllBursts, Bursts};
 use crate::run::progress::Progress;
 use crate::run::recording::node_log::NodeLog;
 
@@ -32,13 +32,16 @@ pub(in crate::run) type StartTask = Box<dyn Fn() -> JoinHandle<()> + Send + Sync
 pub(crate) struct Host {
     load: Arc<Load>,
     bursts: Arc<Bursts>,
+    /// Those of the other workloads. Scenarios do not follow their writes.
+    companions: Vec<Arc<Bursts>>,
     served: UnboundedReceiver<Served>,
     log: NodeLog,
     /// How many of the log's events have been passed on.
     passed: usize,
     failovers: FailoverCount,
     min_failovers: u64,
-    has_checkpoints: bool,
+    /// The loads that make checkpoints.
+    checkpointed: Vec<Arc<Load>>,
     progress: Progress,
     fit: ClusterFit,
     maintenance: Arc<MaintenanceControl>,
@@ -62,22 +65,27 @@ impl Host {
     /// Scenarios set `catch_up_time`, the extra time that recovery probes allow. `None` if the run has no scenarios.
     pub(in crate::run) fn of(
         run: &Run,
-        load: &Arc<Load>,
-        bursts: &Arc<Bursts>,
+        all: &AllBursts,
         catch_up_time: &Arc<Mutex<Duration>>,
         delete_probe_keys: StartTask,
         main_start: Duration,
     ) -> Option<Self> {
         run.spec.faults.scenarios.as_ref()?;
+        let (bursts, companions) = all.0.split_first()?;
+        let load = &bursts.load;
+        let lanes = std::iter::once(run).chain(&run.companions).zip(&all.0);
+        let checkpointed =
+            lanes.filter(|(run, _)| run.spec.has_checkpoints).map(|(_, lane)| Arc::clone(&lane.load));
         Some(Self {
             load: Arc::clone(load),
             bursts: Arc::clone(bursts),
+            companions: companions.to_vec(),
             served: load.report_successes(),
             log: run.node_log.clone(),
             passed: 0,
             failovers: FailoverCount::since(Time::from_ns(nanoseconds(main_start))),
             min_failovers: run.spec.options.min_failovers.unwrap_or(0),
-            has_checkpoints: run.spec.has_checkpoints,
+            checkpointed: checkpointed.collect(),
             progress: run.progress.clone(),
             fit: ClusterFit::new(&run.spec),
             maintenance: Arc::default(),
@@ -94,6 +102,10 @@ impl Host {
         })
     }
 
+    fn lanes(&self) -> impl Iterator<Item = &Arc<Bursts>> {
+        std::iter::once(&self.bursts).chain(&self.companions)
+    }
+
     pub(in crate::run) fn maintenance(&self) -> Arc<MaintenanceControl> {
         Arc::clone(&self.maintenance)
     }
@@ -102,11 +114,13 @@ impl Host {
 impl ScenarioHost for Host {
     fn observe(&mut self) -> Vec<Observation> {
         // This is read first, so that no scenario follows a checkpoint before its witnesses are forgotten.
-        let is_at_checkpoint = self.load.is_at_checkpoint();
-        if self.load.take_pause() {
-            self.bursts.witnesses.forget();
+        let is_at_checkpoint = self.lanes().any(|lane| lane.load.is_at_checkpoint());
+        for lane in self.lanes() {
+            if lane.load.take_pause() {
+                lane.witnesses.forget();
+            }
+            lane.witnesses.tick();
         }
-        self.bursts.witnesses.tick();
 
         let mut observations: Vec<_> = self.log.read(|events| {
             let first = std::mem::replace(&mut self.passed, events.len());
@@ -140,7 +154,7 @@ impl ScenarioHost for Host {
     }
 
     fn order(&mut self, order: WitnessOrder) {
-        self.bursts.witnesses.order(order);
+        self.lanes().for_each(|lane| lane.witnesses.order(order));
     }
 
     fn mix(&mut self, mix: LoadMix) {
@@ -161,6 +175,7 @@ impl ScenarioHost for Host {
             }
         }
         self.load.set_long_lag(mix == LoadMix::OnlyWrites);
+        self.companions.iter().for_each(|lane| lane.load.suspend(mix != LoadMix::Usual));
     }
 
     fn flood(&mut self) {
@@ -172,9 +187,7 @@ impl ScenarioHost for Host {
     }
 
     fn checkpoint(&mut self) {
-        if self.has_checkpoints {
-            self.load.begin_checkpoint();
-        }
+        self.checkpointed.iter().for_each(|load| load.begin_checkpoint());
     }
 
     fn announce(&mut self, progress: ScenarioProgress) {
@@ -189,6 +202,7 @@ impl ScenarioHost for Host {
 
 impl Drop for Host {
     fn drop(&mut self) {
+        self.companions.iter().for_each(|lane| lane.load.suspend(false));
         self.progress.show_scenario(None);
     }
 }

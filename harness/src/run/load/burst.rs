@@ -41,8 +41,8 @@ use crate::spec::TestSpec;
 /// The most clients of a burst.
 const CLIENTS: usize = 32;
 
-/// The most clients of a burst with external clients, each of which is a process.
-const EXTERNAL_CLIENTS: usize = 4;
+/// The most clients of a burst in a run's further workloads, and with external clients, each of which is a process.
+const FEW_CLIENTS: usize = 4;
 
 /// How long before a heal the first operations are sent: enough to connect on a busy machine.
 const NOTICE: Duration = Duration::from_millis(100);
@@ -73,7 +73,11 @@ impl Settings {
     /// Sizes the extra clients. Under a light load, a burst has at most twice `--concurrency` clients, and half of
     /// `--rate`, since each sends up to two operations.
     pub(crate) fn of(spec: &TestSpec) -> Self {
-        let most = if spec.client.is_some() { EXTERNAL_CLIENTS } else { CLIENTS };
+        let most = match (spec.is_companion(), spec.client.is_some()) {
+            (false, false) => CLIENTS,
+            (false, true) | (true, false) => FEW_CLIENTS,
+            (true, true) => 1,
+        };
         let by_rate = spec.load.rate.map_or(most, |rate| (rate / 2.0).ceil() as usize);
         let clients = most.min(by_rate).min(spec.load.concurrency.saturating_mul(2));
         Self {
@@ -125,7 +129,7 @@ struct Order {
 /// The load's observer of the nemesis. It tells the load which nodes a fault makes unavailable, and sends a burst when they
 /// return. It owns the burst and witness clients, which end when it is dropped.
 pub(crate) struct Bursts {
-    load: Arc<Load>,
+    pub(crate) load: Arc<Load>,
     settings: Settings,
     nodes: Vec<Node>,
     pub(crate) witnesses: Witnesses,
@@ -245,6 +249,35 @@ impl Observer for Bursts {
             *last = Some(Instant::now());
             self.order(self.index(node).as_slice(), 2, false);
         }
+    }
+}
+
+/// The bursts of all workloads of a run, the lead's first.
+pub(crate) struct AllBursts(pub(crate) Vec<Arc<Bursts>>);
+
+impl Observer for AllBursts {
+    fn outage_begins(&self, fault: FaultId, outage: Outage, nodes: &[NodeName]) {
+        self.0.iter().for_each(|bursts| bursts.outage_begins(fault, outage, nodes));
+    }
+
+    fn notice(&self) -> Duration {
+        self.0[0].notice()
+    }
+
+    fn heal_is_near(&self, fault: FaultId) {
+        self.0.iter().for_each(|bursts| bursts.heal_is_near(fault));
+    }
+
+    fn waiting(&self, fault: FaultId) -> Option<u64> {
+        self.0.iter().map(|bursts| bursts.waiting(fault)).sum()
+    }
+
+    fn outage_ends(&self, fault: FaultId) {
+        self.0.iter().for_each(|bursts| bursts.outage_ends(fault));
+    }
+
+    fn restarted(&self, node: &str) {
+        self.0.iter().for_each(|bursts| bursts.restarted(node));
     }
 }
 

@@ -36,6 +36,11 @@ impl Checkpoints {
         !self.faults.is_empty()
     }
 
+    /// Records a pause that had another cause.
+    pub(super) fn note_pause(&mut self, period: [Duration; 2]) {
+        self.pauses.push(period);
+    }
+
     /// Begins a pause of the load, unless one is under way.
     pub(super) fn pause(&mut self, now: Duration) {
         self.paused_at.get_or_insert(now);

@@ -25,7 +25,8 @@ const PAUSE_MAX: Duration = Duration::from_secs(16);
 /// The number of these clients in a run: one for each node with `leader-only`, unless the workload would take a follower's
 /// rejection for a wrong response. Otherwise 0.
 pub(crate) fn clients(spec: &TestSpec) -> usize {
-    if spec.is_leader_only() && !judges_errors(spec.workload) { spec.target.nodes().len() } else { 0 }
+    let has_followers = spec.is_leader_only() && !judges_errors(spec.workload) && !spec.is_companion();
+    if has_followers { spec.target.nodes().len() } else { 0 }
 }
 
 /// Spawns a task into `workers` for each of `members`, the clients that send to followers. They end with the main phase.

@@ -41,12 +41,13 @@ const DRAWS: usize = 4;
 /// A shorter fault gets no note about an unread node, because it may fall between two reads.
 const SHORTEST_NS: u64 = 500_000_000;
 
-/// The number of readers: one for each endpoint, if the run has a cluster file and faults that affect nodes.
+/// The number of readers: one for each endpoint, if the run has a cluster file and faults that affect nodes. Only the first
+/// workload has any.
 pub(crate) fn clients(spec: &TestSpec) -> usize {
     let has_readers =
         spec.target.cluster().is_some() && spec.faults.kinds.iter().any(|kind| hits_nodes(kind));
     let endpoints = if spec.target.hides_nodes() { 1 } else { spec.target.nodes().len() };
-    if has_readers { endpoints } else { 0 }
+    if has_readers && !spec.is_companion() { endpoints } else { 0 }
 }
 
 fn hits_nodes(kind: &str) -> bool {

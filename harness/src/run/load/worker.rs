@@ -30,7 +30,8 @@ impl Load {
                 return;
             }
 
-            let unpaced = self.begin_checkpoint_read(client, &mut processes, home);
+            let unpaced = self.abstention(client);
+            let unpaced = unpaced.or_else(|| self.begin_checkpoint_read(client, &mut processes, home));
             let unpaced = unpaced.or_else(|| self.begin_emptying_request(client, &mut processes, home));
             let (request, intended) = match unpaced {
                 Some(request) => (request, None),

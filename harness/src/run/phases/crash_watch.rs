@@ -77,11 +77,12 @@ impl Run {
 
     /// Whether final reads can show anything after a crash. A node that is down may hold the only copy of a write, unless reads
     /// are strong, and those need a majority.
-    pub(super) fn can_read_after_crash(&self, system: &System) -> bool {
+    pub(super) fn can_read_after_crash(&mut self, system: &System) -> bool {
         let (cluster, nodes) = (system.cluster(), system.roster().serving());
         let is_dead =
             |node: &&String| cluster.processes().is_some_and(|all| all.state(node) == ProcessState::Dead);
         let dead = nodes.iter().filter(is_dead).count();
+        self.course.trusts_only_strong_reads |= dead > 0;
         dead == 0 || (self.has_strong_final_reads() && 2 * dead < nodes.len())
     }
 }

@@ -30,7 +30,10 @@ impl Run {
 
         let can_read = match self.node_log.read(judge_nodes).readability {
             Readability::Full => true,
-            Readability::IfStrong => self.has_strong_final_reads(),
+            Readability::IfStrong => {
+                self.course.trusts_only_strong_reads = true;
+                self.has_strong_final_reads()
+            }
             Readability::None => false,
         };
         if !can_read {
@@ -57,7 +60,7 @@ impl Run {
 
     /// Whether the final reads are strongly consistent, and read nothing that lags, such as a stream or an index. They are then
     /// valid even if replicas have not caught up.
-    pub(super) fn has_strong_final_reads(&self) -> bool {
+    pub(in crate::run) fn has_strong_final_reads(&self) -> bool {
         let lagging = self.spec.workload.tables().and_then(TableKind::lagging_part);
         Mode::of(&self.spec.promise) == Mode::Strong && lagging.is_none()
     }

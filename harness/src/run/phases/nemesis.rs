@@ -54,7 +54,7 @@ impl Run {
     pub(super) fn minimums(&self, scene: &Scene<'_>) -> Minimums {
         let spec = &self.spec;
         let races = spec.load.concurrency > 1 && scene.driver.races() && spec.custom_model().is_none();
-        match spec.load.longest {
+        match spec.load.longest.filter(|_| !spec.is_companion()) {
             Some(_) => Minimums::new(spec.min_ok(), races.then_some(spec.options.min_exposure)),
             None => Minimums::default(),
         }
@@ -134,8 +134,7 @@ impl Run {
         (may_stop && self.node_log.read(stays_down)).then_some("the cluster missed two recoveries in a row")
     }
 
-    pub(super) fn new_nemesis(&self, plan: Plan, scene: &Scene<'_>, load: &Arc<Load>) -> Nemesis {
-        let load = Arc::clone(load);
+    pub(super) fn new_nemesis(&self, plan: Plan, scene: &Scene<'_>, loads: Vec<Arc<Load>>) -> Nemesis {
         let (log, clock) = (self.node_log.clone(), self.clock);
         // Where crashes are allowed, an exit under skew is one of them.
         let logs_skew = self.spec.target.cluster().is_some_and(ClusterFile::may_exit_under_skew)
@@ -143,8 +142,9 @@ impl Run {
         let was_skewed = parking_lot::Mutex::new(false);
         let sink = move |event: NemesisEvent| {
             let mut was_skewed = was_skewed.lock();
-            load.record_fault(Event::new(Process::Nemesis, EventType::Info, event.f, event.value));
-            let is_active = logs_skew && load.is_skewed();
+            let event = Event::new(Process::Nemesis, EventType::Info, event.f, event.value);
+            loads.iter().for_each(|load| load.record_fault(event.clone()));
+            let is_active = logs_skew && loads[0].is_skewed();
             if std::mem::replace(&mut *was_skewed, is_active) != is_active {
                 log.append(NodeEvent::UnpromisedSkew { at: clock.now(), is_active });
             }

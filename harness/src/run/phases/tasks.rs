@@ -22,11 +22,12 @@ use crate::run::control::Control;
 use crate::run::fail_fast::{self, Watching};
 use crate::run::faults::host::Host;
 use crate::run::faults::maintenance::MaintenanceControl;
-use crate::run::load::burst::{self, Bursts};
+use crate::run::load::burst::{self, AllBursts, Bursts};
 use crate::run::load::process_ids::Processes;
 use crate::run::load::surge::{self, Overtime, Surges};
 use crate::run::load::{Crowd, Load, Member, Purpose, followers, members, noise, readers, recording};
 use crate::run::recording::marks::Marks;
+use crate::run::recording::stalls::Stalls;
 use crate::run::{Run, faults};
 use crate::spec::TestSpec;
 
@@ -48,8 +49,17 @@ pub(super) struct Tasks {
     pub(super) background: JoinSet<()>,
     /// What the workers share.
     pub(super) load: Arc<Load>,
+    /// The loads of the other workloads.
+    pub(super) companions: Vec<Arc<Load>>,
     /// Pauses and stops the workers and the nemesis.
     pub(super) control: Control,
+}
+
+impl Tasks {
+    /// The load of each workload, the lead's first.
+    pub(super) fn loads(&self) -> Vec<Arc<Load>> {
+        std::iter::once(&self.load).chain(&self.companions).cloned().collect()
+    }
 }
 
 /// The times of the main phase, and the nemesis that it will start. They are prepared before the warm-up, because the extra
@@ -72,27 +82,28 @@ impl Run {
     /// Starts the clients and the tasks that watch them, and plans the faults. No fault is injected yet.
     pub(super) async fn start_load(&mut self, scene: &Scene<'_>) -> anyhow::Result<(Tasks, MainPlan)> {
         let readers = open_readers(&self.spec, scene).await?;
-        let watching = Watching::of(&self.spec, || scene.driver.checks(&self.spec.promise));
-        self.say_limit_of_fail_fast();
-        let control = Control::new(self.interrupt.clone(), watching, self.spec.fail_fast)
-            .context("cannot start a thread")?;
-        let load = Arc::new(self.new_load(scene, &control));
+        let control = self.new_control(scene).context("cannot start a thread")?;
+        let load = Arc::new(self.new_load(scene, &control, 0));
 
         // The load learns which nodes to avoid before the workers send their first requests.
         let following = members::follow(&load, &scene.probes.roster, &scene.probes.nodes);
         let mut background = JoinSet::new();
         self.follow_watch(&load, &control, &mut background);
-        let mut workers = start_workers(&load, scene, self.spec.load.concurrency)?;
+        let mut workers = JoinSet::new();
+        start_workers(&load, scene, self.spec.load.concurrency, &mut workers)?;
 
         // Plan the timed faults, and start the extra clients that react to them.
         let start = self.clock.elapsed() + self.spec.load.warm_up;
         let end = start + self.spec.load.time - self.spec.load.warm_up;
         let plan = faults::timed(&self.spec, &*scene.system.cluster(), nanoseconds(start))?;
         let next_index = Arc::new(AtomicUsize::new(plan.faults.len()));
-        let marks =
-            Marks::listen(self.folder.path(), self.recorder.clone(), self.clock, Arc::clone(&next_index));
+        let recorders = self.lanes().map(|run| run.recorder.clone()).collect();
+        let marks = Marks::listen(self.folder.path(), recorders, self.clock, Arc::clone(&next_index));
         let (bursts, surges) =
             self.start_extra_clients(&load, scene, [start, end], readers, &mut workers, &mut background)?;
+        let mut bursts = AllBursts(vec![bursts]);
+        bursts.0.extend(self.start_companions(scene, &control, &mut workers, &mut background)?);
+        let loads = Vec::from_iter(bursts.0.iter().map(|lane| Arc::clone(&lane.load)));
         // A late surge prolongs the load, so that the recovery from it can be measured.
         let end = surge::load_end(&self.spec, &plan, end);
         let overtime = Overtime::new(&self.spec, &plan, end);
@@ -101,16 +112,17 @@ impl Run {
             let driver = Arc::clone(&driver);
             tokio::spawn(async move { driver.delete_probe_keys().await })
         });
-        let host = Host::of(self, &load, &bursts, &scene.probes.catch_up_time, delete_probe_keys, start);
+        let host = Host::of(self, &bursts, &scene.probes.catch_up_time, delete_probe_keys, start);
         let maintenance = host.as_ref().map(Host::maintenance).unwrap_or_default();
-        let nemesis = self.new_nemesis(plan, scene, &load).observed_by(bursts).controlling(surges);
+        let nemesis =
+            self.new_nemesis(plan, scene, loads.clone()).observed_by(Arc::new(bursts)).controlling(surges);
         let in_force = nemesis.in_force();
 
         // Start the progress display and the recovery probes.
         let (phase_end, shown_end) = watch::channel(Some(start));
         let client_links = scene.system.is_foreign() && !self.spec.target.capabilities().peer_links;
         let display =
-            self.progress.follow(Arc::clone(&load), self.clock, shown_end, in_force.clone(), client_links);
+            self.progress.follow(loads.clone(), self.clock, shown_end, in_force.clone(), client_links);
         let recovery_probes =
             tokio::spawn(scene.probes.clone().monitor(in_force, control.early_end().clone()));
 
@@ -121,8 +133,52 @@ impl Run {
         }
         background.spawn(following);
 
-        let tasks = Tasks { recovery_probes, display, phase_end, marks, workers, background, load, control };
+        let companions = loads[1..].to_vec();
+        let tasks = Tasks {
+            recovery_probes,
+            display,
+            phase_end,
+            marks,
+            workers,
+            background,
+            load,
+            companions,
+            control,
+        };
         Ok((tasks, MainPlan { start, end, overtime, nemesis, host, next_index, maintenance }))
+    }
+
+    /// This run, and then those of its companions.
+    pub(super) fn lanes(&self) -> impl Iterator<Item = &Self> {
+        std::iter::once(self).chain(&self.companions)
+    }
+
+    /// Creates the controls, with an online monitor for each workload if a violation ends the run early.
+    fn new_control(&self, scene: &Scene<'_>) -> std::io::Result<Control> {
+        self.say_limit_of_fail_fast();
+        let drivers = std::iter::once(scene.driver).chain(scene.companions.iter().map(|lane| &lane.driver));
+        let monitored = self.lanes().zip(drivers).filter(|_| self.spec.ends_early());
+        let watching =
+            monitored.map(|(run, driver)| Watching::of(&run.spec, driver.checks(&run.spec.promise)));
+        Control::new(self.interrupt.clone(), watching.collect(), self.spec.fail_fast)
+    }
+
+    /// Starts the load of each companion, and returns its bursts.
+    fn start_companions(
+        &mut self,
+        scene: &Scene<'_>,
+        control: &Control,
+        workers: &mut JoinSet<()>,
+        background: &mut JoinSet<()>,
+    ) -> anyhow::Result<Vec<Arc<Bursts>>> {
+        let mut all = Vec::new();
+        for (position, (run, scene)) in (1..).zip(self.companions.iter_mut().zip(scene.of_companions())) {
+            let load = Arc::new(run.new_load(&scene, control, position));
+            background.spawn(members::follow(&load, &scene.probes.roster, &scene.probes.nodes));
+            start_workers(&load, &scene, run.spec.load.concurrency, workers)?;
+            all.push(run.start_bursts(&load, &scene, workers)?);
+        }
+        Ok(all)
     }
 
     /// Prints which violations `--fail-fast` cannot detect. A watch prints that once, not in each window.
@@ -144,8 +200,11 @@ impl Run {
         (first_reader, scene.driver.has_sessions().then(|| recording::session_step(clients as u64)))
     }
 
-    fn new_load(&self, scene: &Scene<'_>, control: &Control) -> Load {
-        let seed = self.spec.seeds.stream("arrivals");
+    /// `position` is 0 for the lead, and counts on through the companions.
+    fn new_load(&self, scene: &Scene<'_>, control: &Control, position: usize) -> Load {
+        let seed = self.spec.seeds.stream("arrivals").wrapping_add(position as u64);
+        // Only the lead's requests tell when a node stopped serving.
+        let stalls = if position == 0 { scene.probes.stalls.clone() } else { Stalls::default() };
         let load = Load::new(
             scene.driver.generator(),
             self.recorder.clone(),
@@ -156,29 +215,43 @@ impl Run {
             control.mode(),
         );
         load.require(self.minimums(scene));
-        load.note_earlier_keys(&scene.before);
+        load.note_earlier_keys(scene.before);
         load.confine(self.spec.target.regions());
         if self.spec.load.is_capped() {
             load.note_cap();
         }
         if Durability::is_needed(self.spec.workload.model, &self.spec.promise) {
-            load.repeat_stale_finals(&scene.before, Some(self.spec.recovery));
+            load.repeat_stale_finals(scene.before, Some(self.spec.recovery));
         } else if ReadMode::of(&self.spec.promise) == ReadMode::Strong && self.spec.custom_model().is_none() {
-            load.repeat_stale_finals(&scene.before, None);
+            load.repeat_stale_finals(scene.before, None);
         }
         if self.spec.workload.model == "leased-mutex" {
             load.record_clock_jumps();
         }
-        let feed = control.feed();
+        let feed = control.feed(position);
         if let Some(feed) = &feed {
             scene.before.iter().for_each(|event| feed.send(event.clone()));
         }
         let load = load
             .along(scene.system.route(&self.spec), self.spec.custom_model().map(|model| model.reads))
-            .noting_stalls(scene.probes.stalls.clone())
+            .noting_stalls(stalls)
             .watched_by(feed)
             .numbering_sessions(self.numbering(scene).1);
         if self.spec.client.is_some() { load } else { load.logging_to(self.exchanges.clone()) }
+    }
+
+    /// Spawns the clients of bursts, witnesses and floods into `workers`.
+    fn start_bursts(
+        &self,
+        load: &Arc<Load>,
+        scene: &Scene<'_>,
+        workers: &mut JoinSet<()>,
+    ) -> anyhow::Result<Arc<Bursts>> {
+        let executor = |node| {
+            if self.spec.is_leader_only() { scene.driver.reader(node) } else { scene.driver.executor(node) }
+        };
+        let impatient = |node| scene.driver.impatient(node);
+        Bursts::start(load, burst::Settings::of(&self.spec), scene.before, workers, executor, impatient)
     }
 
     /// Spawns all extra clients into `workers`, and returns the controls of bursts and surges for the nemesis. `reading` are the
@@ -196,18 +269,13 @@ impl Run {
         let spec = &self.spec;
         let nodes = load.nodes().len();
         let settings = burst::Settings::of(spec);
-        let executor = |node| {
-            if spec.is_leader_only() { scene.driver.reader(node) } else { scene.driver.executor(node) }
-        };
-        let bursts = Bursts::start(load, settings, &scene.before, workers, executor, |node| {
-            scene.driver.impatient(node)
-        })?;
+        let bursts = self.start_bursts(load, scene, workers)?;
 
         // Extra clients are numbered in this order: bursts, witnesses, floods, surges, noise, readers, followers.
         let first_surging = nodes * settings.per_node();
         let all = settings.all(nodes);
         let member = |extra: usize, executor| -> Member {
-            let processes = Processes::of_extra(extra as u64, all as u64, load.concurrency(), &scene.before);
+            let processes = Processes::of_extra(extra as u64, all as u64, load.concurrency(), scene.before);
             (load.concurrency() + 1 + extra as u64, processes, executor)
         };
 
@@ -253,13 +321,17 @@ async fn open_readers(spec: &TestSpec, scene: &Scene<'_>) -> anyhow::Result<Vec<
 }
 
 /// Starts the workers, and assigns their home nodes round-robin among the current members.
-fn start_workers(load: &Arc<Load>, scene: &Scene<'_>, concurrency: usize) -> anyhow::Result<JoinSet<()>> {
+fn start_workers(
+    load: &Arc<Load>,
+    scene: &Scene<'_>,
+    concurrency: usize,
+    workers: &mut JoinSet<()>,
+) -> anyhow::Result<()> {
     let homes = members::present(&scene.probes.roster, &scene.probes.nodes);
-    let mut workers = JoinSet::new();
     for client in 0..concurrency {
         let load = Arc::clone(load);
         let executor = scene.driver.executor(homes[client % homes.len()])?;
         workers.spawn(async move { load.work(client as u64, executor).await });
     }
-    Ok(workers)
+    Ok(())
 }

@@ -12,7 +12,8 @@ use crate::spec::{ORDERED_WRITES, PLAN_SCENARIOS, TestSpec, UserClient, stored, 
 
 /// The options that `test.json` omits, because they concern one invocation, not the test. `plan.json` holds the faults of
 /// `--plan`.
-const NOT_SETTINGS: [&str; 6] = ["wait", "allow-remote", "cacert", "plan", "out", "json"];
+const NOT_SETTINGS: [&str; 7] =
+    ["optional-workloads", "wait", "allow-remote", "cacert", "plan", "out", "json"];
 
 /// The key of `versions` that identifies the build (`harness/build.rs`). It may be absent.
 pub(crate) const BUILD: &str = "growler-build";
@@ -32,6 +33,8 @@ pub(crate) fn test_file(spec: &TestSpec, started: jiff::Timestamp) -> TestFile {
         seed: spec.seeds.root(),
         versions: versions(),
         workload: spec.workload.name.to_owned(),
+        omitted_workloads: spec.workloads.omitted.clone(),
+        chosen: spec.workloads.chosen,
         model: spec.workload.model.to_owned(),
         promise: spec.promise.clone(),
         nodes: spec.target.nodes(),
@@ -88,6 +91,7 @@ fn resolved(spec: &TestSpec) -> Vec<(&'static str, Value)> {
         ("planner", json!(spec.faults.scenarios.as_ref().map(|_| PLAN_SCENARIOS))),
         ("time", json!(time(spec.load.time))),
         ("concurrency", json!(spec.load.concurrency)),
+        ("keys", json!(spec.load.keys)),
         ("timeout", json!(time(spec.load.timeout))),
         ("recovery", json!(time(spec.recovery))),
         ("fault-window", json!(time(spec.faults.window))),

@@ -58,7 +58,8 @@ pub(crate) struct Marks {
 }
 
 struct Annotations {
-    recorder: Recorder,
+    /// One for each workload.
+    recorders: Vec<Recorder>,
     clock: RunClock,
     /// The next free index in the plan.
     next_index: Arc<AtomicUsize>,
@@ -71,13 +72,13 @@ impl Marks {
     /// Annotations take their indexes in the fault plan from `next_index`.
     pub(crate) fn listen(
         folder: &Path,
-        recorder: Recorder,
+        recorders: Vec<Recorder>,
         clock: RunClock,
         next_index: Arc<AtomicUsize>,
     ) -> std::io::Result<Self> {
         let listener = with_socket(folder, SOCKET, UnixListener::bind)?;
         let annotations = Mutex::new(Some(BTreeMap::new()));
-        let heard = Arc::new(Annotations { recorder, clock, next_index, annotations });
+        let heard = Arc::new(Annotations { recorders, clock, next_index, annotations });
         let hears = Arc::clone(&heard);
         let listening = tokio::spawn(async move {
             while let Ok((stream, _)) = listener.accept().await {
@@ -161,7 +162,9 @@ impl Annotations {
         };
         let event = |f: &str| {
             let value = json!({ "text": text, "targets": [], "fault": at });
-            self.recorder.record(Event::new(Process::Nemesis, EventType::Info, f, value));
+            for recorder in &self.recorders {
+                recorder.record(Event::new(Process::Nemesis, EventType::Info, f, value.clone()));
+            }
         };
         if *part != Part::End {
             event(TOLD);
@@ -209,7 +212,7 @@ mod tests {
         let clock = RunClock::start();
         let recorder =
             Recorder::create(&folder.path().join("history.jsonl"), move || clock.now_ns()).unwrap();
-        let marks = Marks::listen(folder.path(), recorder, clock, Arc::default()).unwrap();
+        let marks = Marks::listen(folder.path(), vec![recorder], clock, Arc::default()).unwrap();
         let heard = Arc::clone(&marks.heard);
         let begin = |text: &str| heard.accept(&Mark { text: text.to_owned(), part: Part::Begin });
 

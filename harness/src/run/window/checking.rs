@@ -151,6 +151,7 @@ pub(crate) fn check_window(mut spec: TestSpec, folder: &Path) -> Result<Verdict,
             progress: Progress::silent(),
             checks: Some(checks),
             custom: None,
+            companions: Vec::new(),
             exchanges: None,
         };
         let results = end::finish(context, folder, record).await.results;

@@ -56,6 +56,7 @@ pub(super) fn case_plan(
     has_faults: bool,
     owns_nodes: bool,
 ) -> anyhow::Result<CasePlan> {
+    check_update(options)?;
     let mut plan = CasePlan {
         extent: extent(options),
         concurrency: options.concurrency,
@@ -63,7 +64,7 @@ pub(super) fn case_plan(
         ..CasePlan::default()
     };
     if let Some(case) = &options.case {
-        ensure!(options.workload == API, "--case needs --workload {API}");
+        ensure!(options.lead() == API, "--case needs --workload {API}");
         select(case, options, &mut plan)?;
     }
     if let Some((gate, selected)) = gate.as_deref_mut().zip(plan.selected.as_ref()) {
@@ -116,18 +117,30 @@ fn select(case: &str, options: &TestOptions, plan: &mut CasePlan) -> anyhow::Res
     Ok(())
 }
 
-/// Decides whether time or the last case ends the load. Without `--time`, a pattern runs all its cases. So does a
-/// baseline update, except on AWS, where that would cost money unexpectedly. With a spending cap, such a run is `Capped`
-/// instead of `Whole`.
+/// Rejects an update of `api` that would record an arbitrary part of the cases, to which every later gate would be limited. On AWS,
+/// all cases cost money, so they must be asked for.
+fn check_update(options: &TestOptions) -> anyhow::Result<()> {
+    if options.lead() != API || !options.known.baseline_update {
+        return Ok(());
+    }
+    ensure!(
+        options.time.is_none(),
+        "--baseline-update runs {API} to its last case: omit --time, and name a part with --case if all take too long"
+    );
+    ensure!(
+        options.case.is_some() || !options.endpoint.iter().any(|url| is_aws_host(url)),
+        "--baseline-update runs every case of {API}, which AWS bills: add --case '*' or name a part; --dry-run gives the cost"
+    );
+    Ok(())
+}
+
+/// Decides whether time or the last case ends the load. Without `--time`, a pattern or a baseline update runs all its cases. With
+/// a spending cap, such a run is `Capped` instead of `Whole`.
 fn extent(options: &TestOptions) -> Extent {
-    let is_on_aws = options.endpoint.iter().any(|url| is_aws_host(url));
-    let wants_all = match &options.case {
-        Some(case) => is_pattern(case),
-        None => options.known.baseline_update && !is_on_aws,
-    };
+    let wants_all = options.case.as_deref().map_or(options.known.baseline_update, is_pattern);
     let has_cap = [options.max_requests, options.max_write_units, options.max_read_units] != [None; 3];
 
-    if options.workload != API || options.time.is_some() || !wants_all {
+    if options.lead() != API || options.time.is_some() || !wants_all {
         Extent::Timed
     } else if has_cap {
         Extent::Capped
@@ -155,15 +168,19 @@ mod tests {
             ("--baseline b.json".to_owned(), Extent::Timed),
             (update.to_owned(), Extent::Whole),
             (format!("{update} --endpoint http://10.0.0.1:8000"), Extent::Whole),
-            (format!("{update} --time 30s"), Extent::Timed),
             (format!("{update} --max-requests 5000"), Extent::Capped),
-            (format!("{update} {aws}"), Extent::Timed),
             (format!("{update} {aws} --case *"), Extent::Whole),
             ("--case *".to_owned(), Extent::Whole),
             ("--case * --time 5s".to_owned(), Extent::Timed),
             ("--case random/1".to_owned(), Extent::Timed),
         ] {
             assert_eq!(plan(&words).unwrap().extent, extent, "{words}");
+        }
+        for (more, advice) in
+            [("--time 30s", "omit --time"), ("--case * --time 30s", "omit --time"), (aws, "--case '*'")]
+        {
+            let error = plan(&format!("{update} {more}")).unwrap_err().to_string();
+            assert!(error.contains(advice), "{error}");
         }
     }
 

@@ -7,15 +7,29 @@ use std::collections::BTreeMap;
 use anyhow::{Context, bail, ensure};
 
 use crate::spec::hint::proposal;
-use crate::spec::{ClusterFile, Maintenance, What};
+use crate::spec::{ClusterFile, Maintenance, TestOptions, What};
 
 /// The value of `--maintenance` that turns all commands off.
 const NONE: &str = "none";
 
+/// The maintenance commands that suit the lead and every other workload that the user named.
+pub(super) fn select_for(
+    options: &TestOptions,
+    file: Option<&ClusterFile>,
+    has_faults: bool,
+) -> anyhow::Result<BTreeMap<String, Maintenance>> {
+    let mut commands = select(file, &options.maintenance, options.lead(), has_faults)?;
+    for workload in options.workload.iter().skip(1) {
+        let suitable = select(file, &options.maintenance, workload, has_faults)?;
+        commands.retain(|name, _| suitable.contains_key(name));
+    }
+    Ok(commands)
+}
+
 /// Selects a run's maintenance commands from the `names` of `--maintenance`. Without names, a run with faults on nodes
 /// that growler starts gets all that allow its workload, and any other run gets none. The name `none` selects none. Fails for
 /// a name that is unknown or whose command excludes the workload.
-pub(super) fn select(
+fn select(
     file: Option<&ClusterFile>,
     names: &[String],
     workload: &str,

@@ -2,10 +2,9 @@
 //!
 //! A *scenario* is a short sequence of faults that waits for the cluster's reactions. A *timed plan* fixes all faults in advance,
 //! at random times or as `--plan` says. The *planner* is the choice between scenarios and a random plan. A *crash point* is a
-//! kill at a chosen disk call. A *cap* is a limit on a run's requests or capacity units, such as `--max-requests`.
+//! kill at a chosen disk call.
 //!
-//! Watches, short runs of audits, and runs with objectives or a cap default to a random plan. A run with a baseline uses the
-//! planner that recorded it. A random plan is also the default in these cases:
+//! Watches, and the runs of audits that test one workload, default to a random plan. So do these:
 //!
 //! - No built-in scenario applies, as on an endpoint or with `--faults delay`.
 //! - `membership`, `replace` or `split` is enabled, and `--time` leaves less than 20 s for each kind of fault.
@@ -15,8 +14,7 @@
 //! kind. A plan file with scenarios ends after the last one, once the run has met `--min-ok` and `--min-exposure`, or after
 //! five minutes.
 //!
-//! `--fault-window` and `--min-availability` select a random plan too. `--plan scenarios` overrides the default in audits
-//! and watches, and with those options, `--slo`, `--baseline` or a cap.
+//! `--fault-window` selects a random plan too, and so does a run of `api` that ends with its cases.
 //!
 //! To follow a scenario, read this module (whether), `scenario/goals/choice.rs` (which), `scenario/execution.rs` (its steps),
 //! `faults/host.rs` (observations), `load/witnesses.rs`.
@@ -29,12 +27,11 @@ use anyhow::bail;
 use growler_nemesis::fault::properties::Property;
 use growler_nemesis::scenario::catalogue::built_in_scenarios;
 use growler_nemesis::scenario::disk_scenarios::DISK_SCENARIOS;
-use growler_results::baseline::{Gate, Planner};
 use growler_workloads::descriptor::TableKind;
 
 use crate::mechanism::Mechanism;
 use crate::spec::options::{PLAN_RANDOM, PLAN_SCENARIOS};
-use crate::spec::{API, ClusterFile, Faults, Scenarios, Target, TestOptions, TestSpec};
+use crate::spec::{ClusterFile, Faults, Scenarios, Target, TestOptions, TestSpec};
 
 /// The default limit up to which a run without `--time` may be lengthened.
 pub(crate) const LONGEST: Duration = Duration::from_secs(300);
@@ -120,29 +117,14 @@ fn why_timed(spec: &TestSpec, timed: Option<&str>, kept_for: Option<&str>) -> Op
     ))
 }
 
-/// The first option that makes a random plan the default, if any. Such options' thresholds and budgets were chosen under the
-/// random planner.
+/// The first option that makes a random plan the default, if any.
 fn keeps_random_planner(spec: &TestSpec) -> Option<&'static str> {
-    let options = &spec.options;
     let causes = [
-        (options.fault_window.is_some(), "--fault-window"),
-        (options.max_requests.is_some(), "--max-requests"),
-        (options.max_write_units.is_some(), "--max-write-units"),
-        (options.max_read_units.is_some(), "--max-read-units"),
-        (!options.slo.is_empty(), "--slo"),
-        (options.bounds.min_availability.is_some(), "--min-availability"),
-        (options.case.is_some(), "--case"),
-        (spec.baseline.as_ref().is_some_and(|gate| has_timed_faults(gate, spec)), "the baseline"),
+        (spec.options.fault_window.is_some(), "--fault-window"),
+        (spec.options.case.is_some(), "--case"),
+        (spec.ends_with_cases(), "--baseline-update, which ends with the last case"),
     ];
     causes.into_iter().find_map(|(applies, cause)| applies.then_some(cause))
-}
-
-/// Whether a baseline calls for the random planner: it records no planner, is one of `api` (whose cases decide the run's
-/// length), or was recorded under that planner although a scenario applies to this run.
-fn has_timed_faults(gate: &Gate, spec: &TestSpec) -> bool {
-    // A run without scenarios records that planner too, although it had the flexible duration.
-    let chose_clock = gate.record.planner == Some(Planner::Random) && has_applicable_scenario(spec);
-    gate.is_older || gate.workload == API || chose_clock
 }
 
 /// Why the faults must be known in advance, if they must.
@@ -194,7 +176,7 @@ mod tests {
     use crate::spec::{Arguments, TestSpec};
 
     #[test]
-    fn released_plans_and_gates_keep_their_planner_and_duration() {
+    fn the_options_decide_the_planner_and_the_duration() {
         for (options, has_scenarios, is_open_ended) in [
             ("--seed 1", true, true),
             ("--time 30s", true, false),
@@ -207,10 +189,9 @@ mod tests {
             ("--plan random --faults kill", false, false),
             ("--plan halves", false, false),
             ("--fault-window 2s", false, false),
-            ("--max-requests 9000", false, false),
-            ("--slo p99<1s", false, false),
-            ("--min-availability 0.5", false, false),
-            ("--slo p99<1s --plan scenarios", true, true),
+            ("--max-requests 9000", true, true),
+            ("--slo p99<1s", true, true),
+            ("--min-availability 0.5", true, true),
             ("--endpoint http://127.0.0.1:1 --faults partition", false, false),
         ] {
             let spec = TestSpec::of(&Arguments::of(options).unwrap().options().unwrap()).unwrap();
@@ -226,35 +207,27 @@ mod tests {
             TestSpec::of(&Arguments::of(options).unwrap().options().unwrap()).unwrap().faults.why_timed
         };
         for (options, words) in [
-            ("--max-requests 9000", "because of --max-requests; --plan scenarios finds"),
-            ("--slo p99<1s", "because of --slo; --plan scenarios finds"),
             ("--fault-window 2s", "--plan scenarios in its place"),
             ("--faults kill,split --time 30s", "because of the short --time"),
             ("--faults kill,surge", "because surges"),
         ] {
             assert!(why(options).unwrap().contains(words), "{options}");
         }
-        for options in ["--seed 1", "--plan random", "--faults none --max-requests 9000"] {
+        for options in ["--seed 1", "--plan random", "--max-requests 9000"] {
             assert_eq!(why(options), None, "{options}");
         }
     }
 
     #[test]
-    fn a_baseline_keeps_the_planner_that_recorded_it() {
+    fn no_baseline_drops_the_scenarios() {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("baseline.json");
-        for (workloads, has_scenarios) in [
-            ("{}", true),
-            (r#"{"register": {"planner": "scenarios"}}"#, true),
-            (r#"{"set": {"planner": "random"}}"#, true),
-            (r#"{"register": {"planner": "random"}}"#, false),
-            (r#"{"register": {}}"#, false),
-            (r#"{"set": {}}"#, false),
-        ] {
+        for workloads in ["{}", r#"{"register": {"planner": "random"}}"#, r#"{"register": {}}"#] {
             std::fs::write(&path, format!(r#"{{"schema": 1, "workloads": {workloads}}}"#)).unwrap();
             let words = ["--baseline".to_owned(), path.display().to_string()];
             let spec = TestSpec::of(&Arguments::parse(&words).unwrap().options().unwrap()).unwrap();
-            assert_eq!(spec.faults.scenarios.is_some(), has_scenarios, "{workloads}");
+            assert!(spec.faults.scenarios.is_some() && spec.load.longest.is_some(), "{workloads}");
+            assert_eq!(spec.lanes().len(), 5, "{workloads}");
         }
     }
 }

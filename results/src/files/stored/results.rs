@@ -30,7 +30,7 @@ use crate::baseline::{Changes, Record};
 use crate::verdict::figures::{Evaluation, Performance};
 use crate::verdict::findings::ranked;
 use crate::verdict::{
-    Exposure, FailedRequests, FailureReason, Limitation, OpCounts, Reason, Results, Verdict,
+    Companion, Exposure, FailedRequests, FailureReason, Limitation, OpCounts, Reason, Results, Verdict,
 };
 
 /// `results.json`, and what `--json` prints.
@@ -123,6 +123,52 @@ struct ResultsFile {
     /// run.
     #[serde(default, skip_serializing_if = "Record::is_empty")]
     observed: Record,
+    /// The name of the first workload, if there are `other_workloads`. Otherwise absent.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    workload: Option<String>,
+    /// The workloads that ran beside the first. Absent if there were none. The verdict, the reasons, the notes, `findings`, `valid`
+    /// and `allowed` cover them too, and all other fields describe the first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    other_workloads: Vec<OtherWorkload>,
+}
+
+/// A workload that ran beside the first.
+#[derive(Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+struct OtherWorkload {
+    /// Its name. Its history and its report are in `workloads/NAME/`.
+    workload: String,
+    /// False if it tested too little, and leaves the verdict alone because `--workload` did not name it.
+    counts: bool,
+    /// Its own results, without `findings`, `performance` and `sensitivity_details`. Its directory has them whole.
+    results: ResultsFile,
+}
+
+impl OtherWorkload {
+    fn of(Companion { workload, counts, results }: Companion) -> Self {
+        let (findings, sensitivity_details) = Default::default();
+        let results = ResultsFile { findings, performance: None, sensitivity_details, ..results.into() };
+        Self { workload, counts, results }
+    }
+
+    /// `listed` has the findings of all workloads, and loses this one's.
+    fn into_companion(self, listed: &mut Vec<Finding>) -> Companion {
+        let Self { workload, counts, results } = self;
+        let own = listed.extract_if(.., |finding| finding.workload.as_ref() == Some(&workload));
+        let mut findings = Vec::from_iter(own);
+        findings.iter_mut().for_each(|finding| finding.workload = None);
+        Companion { workload, counts, results: ResultsFile { findings, ..results }.into() }
+    }
+}
+
+/// The findings of all workloads. Each names its workload if there are several.
+fn listed_findings(results: &Results) -> Vec<Finding> {
+    let listed = |(owner, finding): (Option<&Companion>, &Finding)| {
+        let mut finding = finding.clone();
+        finding.workload = owner.map(|companion| &companion.workload).or(results.workload.as_ref()).cloned();
+        finding
+    };
+    results.all_findings().into_iter().map(listed).collect()
 }
 
 impl Serialize for Results {
@@ -153,6 +199,7 @@ impl From<Results> for ResultsFile {
         Self {
             reasons: results.reason_texts(),
             notes: results.note_texts(),
+            findings: listed_findings(&results),
             verdict: results.verdict,
             baseline: results.baseline,
             rerun: results.rerun,
@@ -168,7 +215,6 @@ impl From<Results> for ResultsFile {
             seed: results.seed,
             allowed: results.allowed,
             checks: results.checks.into_iter().map(|(name, report)| (name, report.into())).collect_tree(),
-            findings: results.findings,
             stats: results.stats,
             failures: results.failures,
             failed_requests: results.failed_requests,
@@ -180,12 +226,18 @@ impl From<Results> for ResultsFile {
             performance: results.performance,
             objectives: results.objectives,
             observed: results.observed,
+            workload: results.workload,
+            other_workloads: results.companions.into_iter().map(OtherWorkload::of).collect(),
         }
     }
 }
 
 impl From<ResultsFile> for Results {
-    fn from(file: ResultsFile) -> Self {
+    fn from(mut file: ResultsFile) -> Self {
+        let others = file.other_workloads.into_iter();
+        let companions = others.map(|other| other.into_companion(&mut file.findings)).collect();
+        file.findings.iter_mut().for_each(|finding| finding.workload = None);
+
         let mut results = Self {
             verdict: file.verdict,
             baseline: file.baseline,
@@ -214,6 +266,8 @@ impl From<ResultsFile> for Results {
             performance: file.performance,
             objectives: file.objectives,
             observed: file.observed,
+            workload: file.workload,
+            companions,
         };
         if !lists_findings_of_checks(&results) {
             results.findings = findings_without_severity(&results);

@@ -15,7 +15,7 @@ use crate::verdict::Results;
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct SuiteBaselines(BTreeMap<String, Vec<RunComparison>>);
 
-/// How one run differs from its baseline.
+/// How one workload of a run differs from its baseline.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(default)]
@@ -34,27 +34,24 @@ impl SuiteBaselines {
     /// no results or no baseline, or if the server could not run its workload.
     pub fn record(&mut self, row: &str, seed: u64, results: Option<&Results>) {
         let tested = results.filter(|results| results.limitation.is_none());
-        let comparison = tested.and_then(|results| {
+        let comparisons = tested.into_iter().flat_map(Results::of_each_workload).filter_map(|results| {
             Some(RunComparison { seed, changes: results.baseline.clone()?, rerun: results.rerun.clone() })
         });
-        self.replace(row, seed, comparison);
+        self.replace(row, seed, comparisons.collect());
     }
 
-    /// Replaces the comparison for `row` and `seed` with that in `shard`, the comparisons of the part of the suite that
-    /// ran it. Removes it if `shard` has none.
+    /// Replaces the comparisons for `row` and `seed` with those in `shard`, the part of the suite that ran it.
     pub fn copy(&mut self, row: &str, seed: u64, shard: &Self) {
-        let comparison = shard.of_row(row).iter().find(|comparison| comparison.seed == seed);
-        self.replace(row, seed, comparison.cloned());
+        let comparisons = shard.of_row(row).iter().filter(|comparison| comparison.seed == seed);
+        self.replace(row, seed, comparisons.cloned().collect());
     }
 
-    fn replace(&mut self, row: &str, seed: u64, comparison: Option<RunComparison>) {
+    fn replace(&mut self, row: &str, seed: u64, comparisons: Vec<RunComparison>) {
         let mut runs = self.0.remove(row).unwrap_or_default();
         runs.retain(|earlier| earlier.seed != seed);
-        if let Some(comparison) = comparison {
-            // Parallel runs end in any order.
-            let position = runs.partition_point(|other| other.seed < seed);
-            runs.insert(position, comparison);
-        }
+        // Parallel runs end in any order.
+        let position = runs.partition_point(|other| other.seed < seed);
+        runs.splice(position..position, comparisons);
         if !runs.is_empty() {
             self.0.insert(row.to_owned(), runs);
         }

@@ -312,7 +312,7 @@ impl FindingCount {
     /// one with only the recorded explanation. Outside `api`, a note names the workload.
     fn diagnostic(&self, runs: &SuiteRuns) -> Diagnostic {
         let alike: Vec<_> =
-            runs.of_row(&self.workload).filter(|stored| stored.kind == self.anomaly).collect();
+            runs.of_workload(&self.workload).filter(|stored| stored.kind == self.anomaly).collect();
         let same = alike.iter().find(|stored| stored.explanation == self.example);
         // Fall back on another example of the anomaly, except in `api`, where other request features mean another
         // defect.

@@ -181,8 +181,9 @@ impl Row {
     /// The workloads of this row and of `other`, if they differ.
     pub(super) fn other_workload(&self, other: &Self) -> Option<[String; 2]> {
         let workload = |row: &Self| {
-            let mut names = row.runs.iter().filter_map(|run| Some(&run.test.as_ref()?.workload));
-            names.find(|name| !name.is_empty()).cloned()
+            let mut tests = row.runs.iter().filter_map(|run| run.test.as_ref());
+            let test = tests.find(|test| !test.workload.is_empty())?;
+            Some([std::slice::from_ref(&test.workload), &test.other_workloads].concat().join(","))
         };
         Some([workload(self)?, workload(other)?]).filter(|[a, b]| a != b)
     }
@@ -231,7 +232,7 @@ impl Run {
 
     fn new(folder: &RunFolder, test: TestFile, mut results: Results, is_excused: bool) -> Self {
         let mut anomalies = BTreeMap::new();
-        for anomaly in results.findings.iter().map(|finding| &finding.anomaly) {
+        for anomaly in results.all_findings().into_iter().map(|(_, finding)| &finding.anomaly) {
             anomalies.entry(anomaly.kind.clone()).or_insert_with(|| AnomalySummary {
                 allowed: is_excused || results.allowed.contains(&anomaly.kind),
                 example: Some(anomaly.explanation.clone()),

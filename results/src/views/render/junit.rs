@@ -20,7 +20,7 @@ use crate::files::test_file::TestFile;
 use crate::text::escape::xml_text;
 use crate::text::visible::visible;
 use crate::verdict::figures::{CHECK, Evaluation, Status};
-use crate::verdict::{Expectations, Results, Verdict};
+use crate::verdict::{Companion, Expectations, Results, Verdict};
 use crate::views::summary::data::Summary;
 use crate::views::summary::diagnostic::Diagnostic;
 use crate::views::summary::text::{Layout, WIDTH};
@@ -68,12 +68,17 @@ fn render_from(results: &Results, test: &TestFile, summary: &Summary) -> Result<
     }
 
     let expectations = recorded_expectations(test, results);
-    let checks = check_cases(results, summary, subject, &expectations);
+    let mut checks = Vec::from_iter(baseline_case(results, subject));
+    checks.extend(check_cases(results, summary, (subject, None), &expectations));
+    for Companion { workload, results, .. } in results.companions.iter().filter(|one| one.counts) {
+        checks.extend(baseline_case(results, workload));
+        checks.extend(check_cases(results, summary, (workload, Some(workload)), &expectations));
+    }
     let objectives: Vec<_> =
         results.objectives.iter().map(|one| objective_case(one, subject, &expectations)).collect();
     let has_failure = checks.iter().any(|case| problem(case).is_some())
         || objectives.iter().any(|case| problem(case) == Some(NonSuccessKind::Failure));
-    suite.add_test_cases(baseline_case(results, subject).into_iter().chain(checks).chain(objectives));
+    suite.add_test_cases(checks.into_iter().chain(objectives));
 
     let mut whole = new_case("run", subject, whole_status(results, has_failure));
     if let Some(end_ns) = test.timings.phases.iter().map(|phase| phase.end_ns).max() {
@@ -112,13 +117,14 @@ fn problem(case: &TestCase) -> Option<NonSuccessKind> {
 fn check_cases(
     results: &Results,
     summary: &Summary,
-    subject: &str,
+    (subject, companion): (&str, Option<&str>),
     expectations: &Expectations,
 ) -> Vec<TestCase> {
     let cut_short = results.applies(Verdict::Interrupted);
     let mut cases = Vec::new();
     for (name, check) in results.checks.iter().filter(|(name, _)| *name != CHECK) {
-        let findings = diagnostics(summary, check);
+        let mut findings = diagnostics(summary, check);
+        findings.retain(|finding| finding.workload.as_deref() == companion);
         let status = match not_done(name, check, cut_short) {
             Some(why) => skipped(why),
             None => status(check, expectations, &findings),

@@ -3,10 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Repro, ReproError, Source};
+use crate::files::contents::results_of;
 use crate::files::run::{RunFolder, folder_name};
 use crate::files::suite::{Row, SuiteFile, SuiteFolder};
 use crate::text::narrative::api::ApiStory;
-use crate::verdict::Verdict;
+use crate::verdict::{Companion, Verdict};
 
 /// One distinct finding of a suite or an audit, or why a run with a violation yields none.
 #[derive(Debug)]
@@ -39,21 +40,8 @@ impl SuiteRepro {
             let name = if row.runs.len() > 1 { format!("{name}/seed-{}", run.seed) } else { name.to_owned() };
             let Some(path) = run.run.as_ref().and_then(|path| folder.directory(path)) else { continue };
             let added = RunFolder::open(&path).map_err(ReproError::from).and_then(|run| {
-                let source = Source::read(&run)?;
-                for (number, finding) in (1..).zip(source.results.numbered()) {
-                    let cause = ApiStory::of(&finding.facts).map(|story| story.headline);
-                    let at = *chosen.entry((finding.name().to_owned(), cause)).or_insert(all.len());
-                    let has_script = |one: &Self| one.repro.as_ref().is_ok_and(|repro| repro.script.is_ok());
-                    if all
-                        .get(at)
-                        .is_none_or(|known| !has_script(known) && source.script(number, finding).is_ok())
-                    {
-                        let repro = Self { name: name.clone(), repro: source.repro(number) };
-                        match all.get_mut(at) {
-                            Some(known) => *known = repro,
-                            None => all.push(repro),
-                        }
-                    }
+                for (name, run) in workloads(run, &name)? {
+                    add_distinct(&Source::read(&run)?, &name, &mut all, &mut chosen);
                 }
                 Ok(())
             });
@@ -62,5 +50,37 @@ impl SuiteRepro {
             all.extend(added.err().filter(|_| is_violation).map(|error| Self { name, repro: Err(error) }));
         }
         all
+    }
+}
+
+/// The directory of each workload of a run, with the name of its bug reports.
+fn workloads(run: RunFolder, name: &str) -> Result<Vec<(String, RunFolder)>, ReproError> {
+    let mut all = Vec::new();
+    for Companion { workload, .. } in results_of(&run)?.companions {
+        all.push((format!("{name}/{}", folder_name(&workload)?), run.of_companion(&workload)?));
+    }
+    all.insert(0, (name.to_owned(), run));
+    Ok(all)
+}
+
+/// Adds the findings of `source` that `all` lacks, or has only without a script. `chosen` has the position in `all` of each
+/// anomaly and headline.
+fn add_distinct(
+    source: &Source<'_>,
+    name: &str,
+    all: &mut Vec<SuiteRepro>,
+    chosen: &mut BTreeMap<(String, Option<String>), usize>,
+) {
+    for (number, finding) in (1..).zip(source.results.numbered()) {
+        let cause = ApiStory::of(&finding.facts).map(|story| story.headline);
+        let at = *chosen.entry((finding.name().to_owned(), cause)).or_insert(all.len());
+        let has_script = |one: &SuiteRepro| one.repro.as_ref().is_ok_and(|repro| repro.script.is_ok());
+        if all.get(at).is_none_or(|known| !has_script(known) && source.script(number, finding).is_ok()) {
+            let repro = SuiteRepro { name: name.to_owned(), repro: source.repro(number) };
+            match all.get_mut(at) {
+                Some(known) => *known = repro,
+                None => all.push(repro),
+            }
+        }
     }
 }

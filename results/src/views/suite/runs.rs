@@ -78,9 +78,12 @@ impl SuiteRuns {
         }
     }
 
-    /// The diagnostics of all runs of a row.
-    pub(crate) fn of_row<'r>(&'r self, row: &'r str) -> impl Iterator<Item = &'r Diagnostic> {
-        self.diagnostics.iter().filter(move |((name, _), _)| name == row).flat_map(|(_, found)| found)
+    /// The diagnostics of one workload of an audit, whose rows are named after their workloads.
+    pub(crate) fn of_workload<'r>(&'r self, workload: &'r str) -> impl Iterator<Item = &'r Diagnostic> {
+        self.diagnostics.iter().flat_map(move |((row, _), found)| {
+            let lead = row.split('+').next();
+            found.iter().filter(move |one| one.workload.as_deref().or(lead) == Some(workload))
+        })
     }
 
     /// The findings that make a run count as a violation. Empty for any other run.

@@ -14,7 +14,7 @@ use crate::analysis::performance::headlines;
 use crate::analysis::time_to_converge::time_to_converge_ns;
 use crate::text::words::duration;
 use crate::verdict::figures::{CHECK, Evaluation, Status};
-use crate::verdict::{PLACES_MIN, Results, by_kind, failure_lines, on_keys, within};
+use crate::verdict::{OpCounts, PLACES_MIN, Results, by_kind, failure_lines, on_keys, within};
 
 /// The most keys for which the summary of a bare history, one without a run, says how far the search got.
 const REACHES_MAX: usize = 3;
@@ -99,12 +99,19 @@ fn objective(results: &Results, evaluation: &Evaluation) -> Fact {
     Fact::new(format!("objective {}", evaluation.objective), text)
 }
 
+/// The line `operations`, for all workloads.
 pub(super) fn operations(results: &Results) -> Fact {
-    let stats = &results.stats;
-    Fact::new(
-        "operations",
-        format!("{} ({} ok, {} fail, {} info)", stats.ops, stats.ok, stats.fail, stats.info),
-    )
+    let add = |sum: OpCounts, Results { stats, .. }: &Results| OpCounts {
+        ops: sum.ops + stats.ops,
+        ok: sum.ok + stats.ok,
+        fail: sum.fail + stats.fail,
+        info: sum.info + stats.info,
+    };
+    Fact::new("operations", counts(results.of_each_workload().fold(OpCounts::default(), add)))
+}
+
+pub(super) fn counts(OpCounts { ops, ok, fail, info }: OpCounts) -> String {
+    format!("{ops} ({ok} ok, {fail} fail, {info} info)")
 }
 
 /// The line `not ok`: the number of failed and indeterminate operations, and below it their errors by function. `None` if

@@ -25,6 +25,8 @@ pub struct Summary {
     /// One diagnostic for each kind of finding. Those that fail the command come first.
     pub(crate) findings: Vec<Diagnostic>,
     pub(crate) table: Table,
+    /// For the page of a run, the workloads that ran beside the first.
+    pub(crate) workloads: Vec<WorkloadRow>,
     /// The result of each check, and the counts.
     pub(crate) outcomes: Vec<Fact>,
     pub(crate) seed: Option<u64>,
@@ -45,6 +47,14 @@ pub(crate) struct Fact {
     pub(crate) text: String,
     /// Further lines, shown below it.
     pub(crate) parts: Vec<String>,
+}
+
+#[derive(Debug, Serialize)]
+pub(crate) struct WorkloadRow {
+    pub(crate) name: String,
+    pub(crate) verdict: &'static str,
+    /// The path of its page.
+    pub(crate) report: Option<String>,
 }
 
 /// A command for the user to copy.

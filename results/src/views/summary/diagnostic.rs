@@ -38,11 +38,14 @@ pub(crate) struct Diagnostic {
     pub(crate) follows_fault: bool,
     /// Whether findings of its kind share an incident with those of a more severe diagnostic.
     pub(crate) is_symptom: bool,
+    /// The workload that found it, unless that is the run's first.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) workload: Option<String>,
     /// The command that replays the finding. It is never deserialized, so that an untrusted file cannot suggest a
     /// command.
     #[serde(skip)]
     pub(crate) replay: Option<String>,
-    /// The report of its run, relative to the page of a suite.
+    /// The report of its run, relative to the page that shows it.
     #[serde(skip)]
     pub(crate) report: Option<String>,
 }
@@ -140,6 +143,7 @@ pub(crate) struct DiagnosticView {
     heading: String,
     evidence: Vec<Vec<String>>,
     lines: Vec<String>,
+    workload: Option<String>,
     report: Option<String>,
 }
 
@@ -151,6 +155,7 @@ impl From<&Diagnostic> for DiagnosticView {
             heading: finding.heading(),
             evidence: finding.evidence.clone(),
             lines,
+            workload: finding.workload.clone(),
             report: finding.report.clone(),
         }
     }

@@ -7,10 +7,15 @@ use crate::analysis::meaning::{is_of_the_promise, is_sequential};
 use crate::baseline::Changes;
 use crate::files::contents::Contents;
 use crate::text::words::{grouped, join_and};
-use crate::verdict::Verdict;
+use crate::verdict::{Companion, Omission, Results, Verdict};
 
 /// What the verdict means here, in one sentence.
 pub(super) fn of(contents: &Contents<'_>) -> String {
+    if let Some(companion) = contents.results.as_ref().and_then(culprit) {
+        let own = Contents { results: Some(companion.results.clone()), ..Contents::default() };
+        return format!("Workload {}: {}", companion.workload, of(&own));
+    }
+
     let verdict = contents.results.as_ref().map(|results| results.verdict);
     let promise = contents.promise();
     let promised = if is_sequential(contents) {
@@ -29,6 +34,14 @@ pub(super) fn of(contents: &Contents<'_>) -> String {
         Some(Verdict::Violation) if changes.is_some_and(Changes::is_worse) => {
             "The run found failures that the baseline does not have.".to_owned()
         }
+        Some(Verdict::Violation) if changes.is_some() && lacks_workload(contents) => {
+            "The system no longer offers a workload that the baseline has.".to_owned()
+        }
+        Some(Verdict::Pass)
+            if contents.results.iter().flat_map(|all| &all.companions).any(|one| one.counts) =>
+        {
+            passed(contents, "Each workload’s consistency model")
+        }
         Some(Verdict::Pass) => passed(contents, &promised),
         Some(Verdict::Violation) => violated(contents, &promised),
         Some(Verdict::Unknown) => "A check could not decide whether the history is valid.".to_owned(),
@@ -39,6 +52,17 @@ pub(super) fn of(contents: &Contents<'_>) -> String {
         Some(Verdict::Internal) => "Growler itself failed.".to_owned(),
         None => "This run was not checked.".to_owned(),
     }
+}
+
+/// The companion that makes the verdict a violation, if the lead does not.
+fn culprit(results: &Results) -> Option<&Companion> {
+    let first = results.reasons.iter().find(|reason| reason.verdict == Verdict::Violation);
+    let name = first.filter(|_| results.verdict == Verdict::Violation)?.workload.as_ref()?;
+    results.companions.iter().find(|companion| companion.workload == *name)
+}
+
+fn lacks_workload(contents: &Contents<'_>) -> bool {
+    contents.test.iter().flat_map(|test| test.omitted_workloads.values()).any(Omission::is_regression)
 }
 
 fn passed(contents: &Contents<'_>, promised: &str) -> String {

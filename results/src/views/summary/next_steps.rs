@@ -44,8 +44,10 @@ fn shrink(contents: &Contents<'_>, first: Option<&Diagnostic>, folder: &str) -> 
 /// external client, or a finding about the run itself, this suggests repeating the test. `None` if there is no finding,
 /// or the first is allowed.
 fn bug_report(test: &TestFile, results: &Results, folder: &str) -> Option<Command> {
-    let first =
-        results.findings.first().filter(|first| !results.allowed.iter().any(|name| name == first.name()))?;
+    let (_, first) = results.all_findings().into_iter().next()?;
+    if results.allowed.iter().any(|name| name == first.name()) {
+        return None;
+    }
     if test.has_external_client() || matches!(first.facts, Facts::Run(_)) {
         let line = test.command_line();
         return Some(Command { purpose: "repeat the test with the same faults", line });
@@ -59,7 +61,8 @@ fn bug_report(test: &TestFile, results: &Results, folder: &str) -> Option<Comman
 /// Suggests `growler check` if a check was undecided: a run limits the time of its checks, and that command does not.
 fn recheck(test: &TestFile, results: &Results, folder: &str) -> Option<Command> {
     // `durability` needs no search. It is undecided if a replica may still be lagging, which only another run can settle.
-    let mut searches = results.checks.iter().filter(|(name, _)| *name != "durability");
+    let checks = results.of_each_workload().flat_map(|results| &results.checks);
+    let mut searches = checks.filter(|(name, _)| *name != "durability");
     let has_undecided_check = searches.any(|(_, check)| check.why_undecided().next().is_some());
     let line = check_line(Some(test), folder).filter(|_| has_undecided_check)?;
     Some(Command { purpose: "check it without a time limit", line })
@@ -71,13 +74,13 @@ fn recheck(test: &TestFile, results: &Results, folder: &str) -> Option<Command> 
 fn longer_run(test: &TestFile, results: &Results) -> Option<Command> {
     let is_sound = test.timings.stopped_early.is_none() && results.failed_requests.is_none();
     let coverage = &test.end.as_ref()?.coverage;
-    let did_too_little = coverage.needs_more_time(results.stats.ok);
+    let ok = results.of_each_workload().map(|results| results.stats.ok).sum();
+    let did_too_little = coverage.needs_more_time(ok);
     if !is_sound || !did_too_little || test.window.is_some() || test.command.is_empty() {
         return None;
     }
 
-    let seconds =
-        longer_time(PhaseKind::load_ns(&test.timings)? / 1_000_000_000, results.stats.ok, coverage.min_ok);
+    let seconds = longer_time(PhaseKind::load_ns(&test.timings)? / 1_000_000_000, ok, coverage.min_ok);
     let mut command = without_time(&test.command);
     command.extend(["--time".to_owned(), format!("{seconds}s")]);
     Some(Command { purpose: "test for longer", line: TestFile { command, ..test.clone() }.command_line() })

@@ -9,8 +9,8 @@ use growler_plan::{FaultEntry, TOLD};
 use super::data::{Fact, Summary, accepted_totals, under_faults};
 use super::diagnostic::Diagnostic;
 use super::diagnostics_file::DiagnosticsFile;
-use super::findings::diagnostics;
-use super::{checks, lead, next_steps};
+use super::workloads::all_diagnostics;
+use super::{checks, lead, next_steps, workloads};
 use crate::analysis::{bare_history, meaning};
 use crate::baseline::Digest;
 use crate::files::contents::{Contents, FaultSource, results_of, with_shown};
@@ -30,7 +30,7 @@ impl Summary {
     pub fn of_run(directory: &Path, results: &Results) -> Self {
         let run = &RunFolder::at(directory.to_owned());
         let contents = without_history(run, results);
-        let findings = DiagnosticsFile::read(run).unwrap_or_else(|| diagnostics(&contents));
+        let findings = DiagnosticsFile::read(run).unwrap_or_else(|| all_diagnostics(&contents, run));
         Self::with_findings(&contents, run.path(), findings)
     }
 
@@ -63,7 +63,7 @@ impl Summary {
     /// The summary of a run or a bare history whose files were already read. `path` is the run's directory, or the
     /// history's file.
     pub(crate) fn of_contents(contents: &Contents<'_>, path: &Path) -> Self {
-        Self::with_findings(contents, path, diagnostics(contents))
+        Self::with_findings(contents, path, all_diagnostics(contents, &RunFolder::at(path.to_owned())))
     }
 
     fn with_findings(contents: &Contents<'_>, path: &Path, findings: Vec<Diagnostic>) -> Self {
@@ -93,12 +93,13 @@ impl Summary {
         self.seed = results.seed.or(self.seed);
         self.add_reasons(results);
         // A workload that could not run cannot be compared with its baseline.
-        self.baseline = Digest::of(results.baseline.as_slice()).filter(|_| results.verdict != Verdict::Usage);
+        self.baseline = Digest::of(&results.all_changes()).filter(|_| results.verdict != Verdict::Usage);
 
         // Count only the findings that the baseline accepts, since a note already counts the allowed ones.
         let compared = self.findings.iter().filter(|finding| finding.standing.is_from_baseline());
         self.outcomes = accepted_totals(compared);
         self.outcomes.extend(checks::outcomes(results));
+        self.add_companions(results);
 
         let may_explain_verdict = !matches!(results.verdict, Verdict::Pass | Verdict::Violation);
         // Someone who tests a cluster expects crashes and recovery to be checked, so always say if they were not.
@@ -185,14 +186,17 @@ fn depends_on_coverage(results: &Results) -> bool {
     match results.verdict {
         Verdict::Environment => false,
         // A run also fails if it does not find an anomaly that it expects.
-        Verdict::Violation => results.numbered().all(|finding| results.standing(finding).is_accepted()),
+        Verdict::Violation => results
+            .of_each_workload()
+            .all(|results| results.numbered().all(|finding| results.standing(finding).is_accepted())),
         _ => true,
     }
 }
 
 fn has_same_violation(run: &RunFolder, results: &Results) -> bool {
     let Ok(stored) = results_of(run) else { return false };
-    let first = |results: &Results| results.findings.first().map(|finding| finding.anomaly.kind.clone());
+    let first =
+        |results: &Results| results.all_findings().first().map(|(_, finding)| finding.anomaly.kind.clone());
     results.verdict == Verdict::Violation
         && stored.verdict == results.verdict
         && first(&stored) == first(results)
@@ -265,7 +269,9 @@ fn tested(contents: &Contents<'_>, test: &TestFile) -> String {
     }
 
     let mut text = test.workload.clone();
-    if !contents.promise().is_empty() && !meaning::is_sequential(contents) {
+    if let Some(results) = contents.results.as_ref().filter(|results| !results.companions.is_empty()) {
+        text = workloads::tested(&test.workload, results);
+    } else if !contents.promise().is_empty() && !meaning::is_sequential(contents) {
         text += &format!(" against {}", contents.promise());
     }
     if let Some(ns) = PhaseKind::load_ns(&test.timings) {

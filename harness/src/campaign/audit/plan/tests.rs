@@ -119,23 +119,24 @@ fn on_own_cluster(only: &[&str]) -> Vec<TestSpec> {
         Selection { only: only.iter().map(|name| (*name).to_owned()).collect(), ..Selection::default() };
     let mut guarantees = selection.guarantees();
     guarantees.retain(|guarantee| !is_opt_in(guarantee));
-    specs(&Plan::new(guarantees, None, Overlap::BesideExpiry).pursuing_goals(), &RunOptions::default())
+    specs(&Plan::in_groups(&guarantees, None, Overlap::BesideExpiry), &RunOptions::default())
 }
 
 #[test]
-fn five_workloads_go_first_and_pursue_goals_within_a_quarter_of_an_hour() {
+fn every_guarantee_that_can_share_a_run_meets_the_scenarios_within_ten_minutes() {
     let specs = on_own_cluster(&[]);
-    let (long, short) = specs.split_at(5);
-    let names = Vec::from_iter(long.iter().map(|spec| spec.workload.name));
-    assert_eq!(names, ["register", "cas-register", "set", "bank", "list-append"]);
-    assert!(long.iter().all(|spec| spec.faults.scenarios.is_some() && spec.options.check_time.is_none()));
-    assert!(short.iter().all(|spec| spec.faults.scenarios.is_none() && spec.load.longest.is_none()));
+    let (groups, others): (Vec<_>, Vec<_>) = specs.iter().partition(|spec| spec.faults.scenarios.is_some());
+    let names = |spec: &TestSpec| Vec::from_iter(spec.lanes().iter().map(|lane| lane.workload.name));
+    assert_eq!(names(groups[0]), ["register", "cas-register", "set", "bank", "list-append"]);
+    assert!(others.iter().all(|spec| !spec.workload.can_share_a_run()));
+    let tested = Vec::from_iter(specs.iter().flat_map(names));
+    assert!(GUARANTEES.iter().all(|one| is_opt_in(one) || tested.contains(&one.workload)), "{tested:?}");
 
-    let longest = long[0].load.longest.unwrap();
-    let short_time: Duration =
-        short.iter().map(|spec| spec.load.time + spec.options.check_time.unwrap()).sum();
-    assert!(longest > Duration::from_secs(150), "{longest:?}");
-    assert!((longest * 5 * 4 / 3 + short_time) / 2 < Duration::from_secs(15 * 60), "{longest:?}");
+    let longest = groups[0].load.longest.unwrap();
+    let api = others.iter().find(|spec| spec.workload.name == API).unwrap();
+    let total =
+        longest * groups.len().div_ceil(2) as u32 * 4 / 3 + api.load.time + api.options.check_time.unwrap();
+    assert!(longest > Duration::from_secs(150) && total < Duration::from_secs(10 * 60), "{longest:?}");
 }
 
 #[test]

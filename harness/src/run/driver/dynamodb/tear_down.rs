@@ -22,7 +22,9 @@ impl DynamoDb {
         // The bundled store's tables disappear with its processes.
         if let Some(endpoints) = &self.spec.target.outliving() {
             let removal = tracker.track(async {
-                let (tables, canaries) = tokio::join!(workload.tear_down(client), canary.tear_down(client));
+                let of_lead =
+                    async { if self.spec.is_companion() { Ok(()) } else { canary.tear_down(client).await } };
+                let (tables, canaries) = tokio::join!(workload.tear_down(client), of_lead);
                 [tables, canaries].into_iter().filter_map(|gone| Some(gone.err()?.to_string())).collect()
             });
             let table = endpoints.table.as_deref();

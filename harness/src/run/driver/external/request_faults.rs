@@ -25,7 +25,6 @@ use reqwest::Url;
 use crate::spec::{TestSpec, needs};
 
 /// The proxies of a run, and their faults.
-#[derive(Default)]
 pub(super) struct RequestFaults {
     pub(super) mishaps: Arc<Mishaps>,
     proxies: Vec<FaultProxy>,
@@ -33,8 +32,12 @@ pub(super) struct RequestFaults {
 
 impl RequestFaults {
     /// Starts the proxies if the run has request faults, and redirects `endpoints` through them.
-    pub(super) fn start(spec: &TestSpec, endpoints: &mut [Endpoint]) -> anyhow::Result<Self> {
-        let mut faults = Self::default();
+    pub(super) fn start(
+        spec: &TestSpec,
+        endpoints: &mut [Endpoint],
+        mishaps: Arc<Mishaps>,
+    ) -> anyhow::Result<Self> {
+        let mut faults = Self { mishaps, proxies: Vec::new() };
         if !spec.faults.kinds.iter().any(|kind| needs(kind).contains(&Capability::Requests)) {
             return Ok(faults);
         }

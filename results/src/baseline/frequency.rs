@@ -1,0 +1,307 @@
+//! How often an anomaly showed, and whether a run shows it so much more often than its baseline that chance cannot explain it.
+//!
+//! Findings cluster: one failover can lose hundreds of writes. So the findings of one *period* count as one *incident*. A period is
+//! a fault, with those that overlap it, or a tenth of a second without one. A rise fails the gate only if it has all of these:
+//!
+//! - It is large: `FACTOR` times the findings for each operation.
+//! - It is significant. If the system is unchanged, each incident is as likely to be in the run as its share of the operations
+//!   says, and so is each of the largest incidents. One of these two tests must give a probability below `CHANCE_MAX`.
+//! - It lasts: its incidents span half of the load, so that a single burst without a fault is never enough.
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+
+use growler_checker::Evaluation;
+use growler_checker::history::Outcome;
+use growler_plan::{Plan, TOLD};
+use serde::{Deserialize, Serialize};
+use statrs::distribution::{Binomial, DiscreteCDF};
+
+use crate::history::long::Operations;
+use crate::text::words::{count, counted};
+use crate::verdict::findings::total;
+
+const FACTOR: f64 = 10.0;
+const CHANCE_MAX: f64 = 0.001;
+
+/// The length of a period without faults. A fault's period begins this much early, since it can undo the last writes before it.
+const SLOT_NS: u64 = 100_000_000;
+
+/// How often an anomaly showed in one run.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct Frequency {
+    /// While no fault was active.
+    pub without_faults: Tally,
+    /// While some fault was.
+    pub with_faults: Tally,
+}
+
+/// The findings in one part of a run.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct Tally {
+    /// The number of findings.
+    pub findings: u64,
+    /// The number of operations that succeeded.
+    pub operations: u64,
+    /// The number of faults that had a finding, or without faults, of tenths of a second.
+    pub incidents: u64,
+    /// The most findings of one incident.
+    pub largest: u64,
+}
+
+/// When the anomalies of a run showed.
+#[derive(Debug, Clone, Default)]
+pub struct Occurrences(BTreeMap<String, [Part; 2]>);
+
+/// The findings of one anomaly, without faults or with them.
+#[derive(Debug, Clone, Default)]
+struct Part {
+    /// Includes its share of the findings that were only counted.
+    findings: u64,
+    operations: u64,
+    /// The number of findings of each incident, by the start of its period.
+    incidents: BTreeMap<u64, u64>,
+    is_lasting: bool,
+}
+
+impl Occurrences {
+    /// Finds when the anomalies of `evaluation` showed. It reads the operations only if there are findings.
+    #[must_use]
+    pub fn of(evaluation: &Evaluation, operations: Operations<'_>, plan: &Plan) -> Self {
+        let origins = origins(evaluation);
+        if origins.is_empty() {
+            return Self::default();
+        }
+        let faults = fault_periods(plan);
+        let mut starts: BTreeMap<u64, Option<u64>> = BTreeMap::new();
+        starts.extend(origins.values().flatten().map(|index| (*index, None)));
+        let (mut served, mut middle) = ([0_u64; 2], Vec::new());
+        operations.each_chunk(&mut |chunk| {
+            for op in chunk {
+                starts.entry(op.index).and_modify(|start| *start = Some(op.start_ns()));
+                if op.outcome() == Outcome::Ok {
+                    served[usize::from(period(&faults, op.start_ns()).0)] += 1;
+                    middle
+                        .extend((served[0] + served[1]).is_multiple_of(SAMPLE_EVERY).then(|| op.start_ns()));
+                }
+            }
+        });
+        middle.sort_unstable();
+
+        let stats = || evaluation.reports.values().map(|report| &report.stats);
+        let parts = |(name, indexes): (&String, &Vec<u64>)| {
+            let times = Vec::from_iter(indexes.iter().filter_map(|index| starts[index]));
+            let total = total(name, times.len(), stats());
+            (name.clone(), Part::both(&times, total, served, &faults, &middle))
+        };
+        Self(origins.iter().map(parts).collect())
+    }
+
+    /// What a baseline records of the anomaly `name`. `None` if its findings cite no operations.
+    pub(crate) fn frequency(&self, name: &str) -> Option<Frequency> {
+        let [without_faults, with_faults] = self.0.get(name)?.each_ref().map(Part::tally);
+        Some(Frequency { without_faults, with_faults })
+    }
+
+    /// A description of the rise, if the anomaly `name` has become more frequent than `recorded`.
+    pub(crate) fn rise(&self, name: &str, recorded: &Frequency) -> Option<String> {
+        let [without_faults, with_faults] = self.0.get(name)?;
+        let pairs = [
+            (without_faults, recorded.without_faults, "without faults"),
+            (with_faults, recorded.with_faults, "under faults"),
+        ];
+        let (now, before, when) = pairs.into_iter().find(|(now, before, _)| now.exceeds(before))?;
+        Some(format!(
+            "{} in {} {when}, up from {} in {}",
+            count(now.findings),
+            counted(now.operations, "operation"),
+            count(before.findings),
+            count(before.operations)
+        ))
+    }
+}
+
+/// The start of one in so many operations is kept, to tell how much of the load lies between two findings.
+const SAMPLE_EVERY: u64 = 10;
+
+impl Part {
+    /// The parts without and with faults of an anomaly with `total` findings, of which some arose at `times`. `load` is a sorted
+    /// sample of the operations' starts.
+    fn both(times: &[u64], total: u64, served: [u64; 2], faults: &[Range<u64>], load: &[u64]) -> [Self; 2] {
+        let mut parts = served.map(|operations| Self { operations, ..Self::default() });
+        for time in times {
+            let (has_fault, start) = period(faults, *time);
+            *parts[usize::from(has_fault)].incidents.entry(start).or_default() += 1;
+        }
+        for part in &mut parts {
+            let known: u64 = part.incidents.values().sum();
+            part.findings = (u128::from(known) * u128::from(total) / times.len().max(1) as u128) as u64;
+
+            let position = |time: Option<&u64>| load.partition_point(|start| Some(start) < time);
+            let span = position(part.incidents.keys().next_back()) - position(part.incidents.keys().next());
+            // The findings that were only counted may have continued for as long again, in proportion.
+            part.is_lasting =
+                2 * span as u128 * u128::from(total) >= load.len() as u128 * times.len() as u128;
+        }
+        parts
+    }
+
+    fn tally(&self) -> Tally {
+        let largest = self.incidents.values().copied().max().unwrap_or(0);
+        Tally {
+            findings: self.findings,
+            operations: self.operations,
+            incidents: self.incidents.len() as u64,
+            largest,
+        }
+    }
+
+    fn exceeds(&self, before: &Tally) -> bool {
+        let now = self.tally();
+        let share = now.operations as f64 / (now.operations as f64 + before.operations as f64);
+        let larger = self.incidents.values().filter(|findings| **findings > before.largest).count() as u64;
+        let chance = chance(now.incidents, before.incidents, share).min(chance(larger, 0, share));
+
+        // One more, so that no rate is infinitely above that of a baseline without findings.
+        let usual = (before.findings as f64 + 1.0) / before.operations as f64;
+        self.is_lasting && now.rate() >= FACTOR * usual && chance < CHANCE_MAX
+    }
+}
+
+impl Tally {
+    fn rate(&self) -> f64 {
+        self.findings as f64 / self.operations.max(1) as f64
+    }
+
+    /// The one with the higher rate, or else with more operations.
+    fn or_higher(self, other: Self) -> Self {
+        if (other.rate(), other.operations) > (self.rate(), self.operations) { other } else { self }
+    }
+}
+
+impl Frequency {
+    /// The higher of two runs' rates, for each part. A gate must accept every run that was recorded.
+    pub(super) fn or_higher(self, other: Self) -> Self {
+        Self {
+            without_faults: self.without_faults.or_higher(other.without_faults),
+            with_faults: self.with_faults.or_higher(other.with_faults),
+        }
+    }
+}
+
+/// The probability that at least `here` of `here + there` events fall on a side that gets each with the probability `share`.
+fn chance(here: u64, there: u64, share: f64) -> f64 {
+    let distribution = Binomial::new(share, here.saturating_add(there)).ok();
+    distribution.zip(here.checked_sub(1)).map_or(1.0, |(distribution, fewer)| distribution.sf(fewer))
+}
+
+/// By name, the operation that each finding arose from, for the check that found the most.
+fn origins(evaluation: &Evaluation) -> BTreeMap<String, Vec<u64>> {
+    let mut most: BTreeMap<String, Vec<u64>> = BTreeMap::new();
+    for report in evaluation.reports.values() {
+        let mut found = report.unlisted_origins.clone();
+        for finding in &report.findings {
+            found.entry(finding.name().to_owned()).or_default().extend(finding.origin());
+        }
+        found.retain(|name, origins| origins.len() > most.get(name).map_or(0, Vec::len));
+        most.append(&mut found);
+    }
+    most
+}
+
+/// The periods of the faults, in order. Those that overlap are one.
+fn fault_periods(plan: &Plan) -> Vec<Range<u64>> {
+    let faults = plan.faults.iter().filter(|fault| fault.fault != TOLD);
+    let mut windows = Vec::from_iter(faults.filter_map(|fault| fault.window(u64::MAX)));
+    windows.sort_unstable();
+
+    let mut periods: Vec<Range<u64>> = Vec::new();
+    for (from, to) in windows.into_iter().map(|(from, to)| (from.saturating_sub(SLOT_NS), to)) {
+        match periods.last_mut() {
+            Some(last) if from <= last.end => last.end = last.end.max(to),
+            _ => periods.push(from..to),
+        }
+    }
+    periods
+}
+
+/// Whether the period that contains this time has a fault, and when it starts.
+fn period(faults: &[Range<u64>], ns: u64) -> (bool, u64) {
+    match faults.get(faults.partition_point(|fault| fault.end <= ns)).filter(|fault| fault.contains(&ns)) {
+        Some(fault) => (true, fault.start),
+        None => (false, ns - ns % SLOT_NS),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use rand::rngs::ChaCha8Rng;
+    use rand::{RngExt, SeedableRng};
+
+    use super::*;
+
+    const SECOND: u64 = 1_000_000_000;
+
+    /// Findings at these times, in 30 s with 200 operations a second. Every third second has a fault.
+    fn run(times: &[u64]) -> Occurrences {
+        let faults = Vec::from_iter((0..10).map(|nth| (3 * nth + 2) * SECOND..(3 * nth + 3) * SECOND));
+        let load = Vec::from_iter((0..600).map(|nth| nth * SECOND / 20));
+        let parts = Part::both(times, times.len() as u64, [4_000, 2_000], &faults, &load);
+        Occurrences([("a".to_owned(), parts)].into())
+    }
+
+    fn has_risen(before: &[u64], now: &[u64]) -> bool {
+        run(now).rise("a", &run(before).frequency("a").unwrap()).is_some()
+    }
+
+    fn spread(count: u64, from: u64, to: u64) -> Vec<u64> {
+        (0..count).map(|nth| from + nth * (to - from) / count).collect()
+    }
+
+    fn in_each_fault(count: u64) -> Vec<u64> {
+        (0..10).flat_map(|nth| vec![(3 * nth + 2) * SECOND; count as usize]).collect()
+    }
+
+    #[test]
+    fn only_a_large_and_lasting_rise_counts() {
+        let all = |count| spread(count, 0, 30 * SECOND);
+        for (what, before, now, expected) in [
+            ("one becomes hundreds", vec![SECOND], all(265), true),
+            ("one becomes a few", vec![SECOND], all(12), false),
+            ("five times as many", all(100), all(500), false),
+            ("fewer", all(500), all(5), false),
+            ("one large fault", vec![2 * SECOND], vec![5 * SECOND; 900], false),
+            ("one burst without a fault", vec![SECOND], spread(900, 3 * SECOND, 5 * SECOND), false),
+            ("every fault loses far more", in_each_fault(2), in_each_fault(60), true),
+            ("losses without faults are added", in_each_fault(2), [in_each_fault(2), all(90)].concat(), true),
+        ] {
+            assert_eq!(has_risen(&before, &now), expected, "{what}");
+        }
+    }
+
+    #[test]
+    fn an_unchanged_system_with_clusters_of_any_size_rarely_rises() {
+        let mut rng = ChaCha8Rng::seed_from_u64(1);
+        let mut draw = |clusters: f64| {
+            let mut times = Vec::new();
+            for start in spread(300, 0, 30 * SECOND) {
+                if rng.random_bool(clusters / 300.0) {
+                    // Half of the clusters have one finding, and one in a hundred has a hundred or more.
+                    let size = (1.0 / rng.random_range(0.002..1.0)) as usize;
+                    times.extend(std::iter::repeat_n(start, size));
+                }
+            }
+            times
+        };
+        for clusters in [1.0, 5.0, 12.0, 100.0] {
+            let pairs = std::iter::repeat_with(|| (draw(clusters), draw(clusters)));
+            let known = pairs.filter(|(before, _)| !before.is_empty()).take(1_000);
+            let alarms = known.filter(|(before, now)| has_risen(before, now)).count();
+            assert!(alarms <= 3, "{alarms} alarms with {clusters} clusters in a run");
+        }
+    }
+}

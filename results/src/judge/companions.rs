@@ -1,0 +1,77 @@
+//! Joins the results of a run's workloads into one verdict.
+//!
+//! A *companion* is a workload that ran beside the *lead*. A violation in it always counts, and so does a check that could not
+//! decide. One that tested too little counts only if the user named it, or if the system failed its requests.
+
+use std::collections::BTreeSet;
+
+use growler_checker::collections::collect_tree::CollectTree;
+
+use crate::files::contents::RecordedRun;
+use crate::verdict::{Choice, Companion, FailedRequests, Reason, Results, Verdict};
+
+/// The operations from which a function that never succeeded says something about the system.
+const OPERATIONS_MIN: u64 = 50;
+
+/// Almost nothing has succeeded if fewer than one in so many operations did.
+const ONE_OK_IN: u64 = 20;
+
+impl Companion {
+    /// The companion whose `run` has these results.
+    #[must_use]
+    pub fn of(run: &RecordedRun, results: Results) -> Self {
+        let (coverage, stats) = (&run.end.coverage, results.stats);
+        let is_refused = coverage.refused.iter().any(|(f, refused)| refused.too_many(f).is_some());
+        let fails_often = results.failed_requests.as_ref().is_some_and(FailedRequests::prevent_a_pass);
+        let serves_nothing = stats.ok * ONE_OK_IN < stats.ops
+            || (stats.ops >= OPERATIONS_MIN && !coverage.never_ok.is_empty());
+
+        let is_too_small =
+            results.verdict == Verdict::Vacuous && !is_refused && !fails_often && !serves_nothing;
+        let counts = run.test.chosen == Some(Choice::Named) || !is_too_small;
+        Self { workload: run.test.workload.clone(), counts, results }
+    }
+}
+
+/// The reasons of the companions with a verdict that `is_wanted`, apart from those that the lead `has` itself, such as an
+/// interruption.
+pub(super) fn reasons(
+    companions: &[Companion],
+    has: &[Reason],
+    is_wanted: impl Fn(Verdict) -> bool,
+) -> Vec<Reason> {
+    let is_shared = |own: &Reason| has.iter().any(|one| one.anomaly.is_none() && one.text == own.text);
+    let all = companions.iter().flat_map(Companion::reasons);
+    all.filter(|(own, _)| is_wanted(own.verdict) && !is_shared(own)).map(|(_, reason)| reason).collect()
+}
+
+/// A violation for each workload that the baseline has and the system no longer offers, unless the baseline is being updated.
+pub(super) fn lost_workloads(run: &RecordedRun) -> impl Iterator<Item = Reason> {
+    let is_update = run.test.baseline.as_ref().is_some_and(|gate| gate.update);
+    let omitted = run.test.omitted_workloads.iter();
+    omitted.filter(move |(_, omission)| omission.is_regression() && !is_update).map(|(name, omission)| {
+        let text = format!("new: {name} is no longer offered: {}", omission.why);
+        Reason { workload: Some(name.clone()), ..Reason::new(Verdict::Violation, text) }
+    })
+}
+
+/// Extends the lead's results, whose reasons already cover the companions, with the rest.
+pub(super) fn joined(mut lead: Results, companions: &[Companion], run: Option<&RecordedRun>) -> Results {
+    if companions.is_empty() {
+        return lead;
+    }
+    let notes = Vec::from_iter(companions.iter().flat_map(|companion| companion.notes(&lead.notes)));
+    lead.notes.extend(notes);
+    lead.workload = run.map(|run| run.test.workload.clone());
+    lead.companions = companions.to_vec();
+    lead.valid = lead.of_each_workload().map(|results| results.valid).fold(lead.valid, Ord::max);
+
+    let fails_somewhere = |name: &String| {
+        lead.of_each_workload().any(|results| {
+            !results.allowed.contains(name) && results.findings.iter().any(|finding| finding.name() == name)
+        })
+    };
+    let allowed = lead.of_each_workload().flat_map(|results| &results.allowed);
+    let allowed: BTreeSet<String> = allowed.filter(|name| !fails_somewhere(name)).cloned().collect_tree();
+    Results { allowed: allowed.into_iter().collect(), ..lead }
+}
