@@ -60,6 +60,7 @@ mod scenarios;
 mod schemas;
 mod secrets;
 mod services;
+mod several_workloads;
 mod shards;
 mod shortages;
 mod shrink;
