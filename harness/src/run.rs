@@ -74,6 +74,7 @@ use self::fail_fast::Alarm;
 use self::progress::Progress;
 use self::recording::exchanges::ExchangeRecorder;
 use self::recording::node_log::NodeLog;
+use crate::checking::Pace;
 use crate::clock::RunClock;
 use crate::error::{Blame, CommandError};
 use crate::interrupt::Interrupt;
@@ -281,11 +282,17 @@ impl Run {
             return Err(error);
         }
         let record = self.take_record();
-        let companions = self.finish_companions(&record).await;
-        Ok(self.check_and_report(record, companions).await)
+        let pace = self.shared_pace(&record);
+        let companions = self.finish_companions(&record, pace).await;
+        Ok(self.check_and_report(record, companions, pace).await)
     }
 
-    async fn check_and_report(self, record: record::Record, companions: Vec<Companion>) -> Finished {
+    async fn check_and_report(
+        self,
+        record: record::Record,
+        companions: Vec<Companion>,
+        shared_pace: Option<Pace>,
+    ) -> Finished {
         let context = end::Context {
             exchanges: self.exchanges(),
             checks: self.driver.map(|driver| Box::new(move |promise: &str| driver.checks(promise)) as _),
@@ -294,6 +301,7 @@ impl Run {
             progress: self.progress,
             custom: self.custom,
             companions,
+            shared_pace,
         };
         end::finish(context, self.folder, record).await
     }

@@ -28,14 +28,13 @@ use std::path::Path;
 
 use growler_checker::collections::collect_tree::CollectTree;
 use growler_checker::finding::NoteKind;
-use growler_results::files::audit::{Answer, Asked, Audit};
+use growler_results::files::audit::{Answer, Asked, Audit, workloads_of};
 use growler_results::files::baseline_file::BaselineFile;
 use growler_results::files::suite::{Run, SuiteFile};
 use growler_results::verdict::Verdict;
 use itertools::Itertools;
 
 pub(crate) use baseline::forget_unoffered;
-use groups::JOINER;
 use outcome::Outcome;
 pub(crate) use plan::{ApiCases, Overlap, Plan};
 pub(crate) use run_options::RunOptions;
@@ -134,8 +133,8 @@ pub(crate) fn drop_unreached(suite: &mut SuiteFile, selection: &mut Selection) -
     let unreached = suite.rows.extract_if(.., |row| row.runs.iter().all(is_unreached));
     let names = Vec::from_iter(unreached.map(|row| row.name));
     let has_run =
-        |workload: &&str| suite.rows.iter().any(|row| row.name.split(JOINER).any(|one| one == *workload));
-    let workloads = names.iter().flat_map(|name| name.split(JOINER)).filter(|workload| !has_run(workload));
+        |workload: &&str| suite.rows.iter().any(|row| workloads_of(&row.name).any(|one| one == *workload));
+    let workloads = names.iter().flat_map(|name| workloads_of(name)).filter(|workload| !has_run(workload));
     let workloads = Vec::from_iter(workloads.unique().map(str::to_owned));
     selection.skip.extend_from_slice(&workloads);
     workloads
@@ -146,7 +145,7 @@ fn record(suite: &mut SuiteFile, outcome: &Outcome, result: &Asked, verdict: Ver
     let Some(row) = outcome.row.map(|position| &mut suite.rows[position]) else { return };
     // A run that was never started counts as nothing: the suite reports the interruption.
     for run in row.runs.iter_mut().filter(|run| run.verdict.is_some()) {
-        let is_group = row.name.contains(JOINER);
+        let is_group = workloads_of(&row.name).count() > 1;
         let mut later = result.reasons.clone();
         if is_group {
             later = later.iter().map(|reason| format!("{}: {reason}", result.workload)).collect();

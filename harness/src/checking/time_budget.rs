@@ -47,6 +47,21 @@ impl Pace {
         Self { allowed: limit.unwrap_or(self.allowed), ..self }
     }
 
+    /// Raises the default limit to the least that so many workloads get between them.
+    pub(crate) fn for_workloads(self, workloads: usize) -> Self {
+        Self { allowed: self.allowed.max(LEAST * workloads as u32), ..self }
+    }
+
+    /// Lowers the limit to one of so many `parts` of what remains of the budget of the `whole` run.
+    pub(crate) fn within(self, whole: &Self, parts: u32) -> Self {
+        Self { allowed: self.allowed.min(whole.allowed.saturating_sub(whole.used()) / parts), ..self }
+    }
+
+    /// The wall time or the CPU time since the budget began, whichever is less.
+    fn used(&self) -> Duration {
+        self.began.elapsed().min(computed().saturating_sub(self.computed))
+    }
+
     /// The time limit: that of `--check-time` if given, and otherwise the default, which is longer for a run with many cases.
     pub(crate) fn allowed(&self) -> Duration {
         self.allowed
@@ -54,7 +69,7 @@ impl Pace {
 
     /// Whether both the wall time and the CPU time have reached the limit.
     pub(crate) fn is_over(&self) -> bool {
-        self.began.elapsed() >= self.allowed && computed().saturating_sub(self.computed) >= self.allowed
+        self.used() >= self.allowed
     }
 
     /// Waits until the time is over.
@@ -119,6 +134,14 @@ mod tests {
         });
         assert!(counted >= Duration::from_millis(15), "{counted:?}");
         assert!(!stopped_after(Duration::from_secs(600), |stop| stop.load(Ordering::Relaxed)));
+    }
+
+    #[test]
+    fn the_workloads_of_a_run_share_its_limit() {
+        let (own, seconds) = (Pace::after(Duration::from_secs(30)), Duration::from_secs);
+        assert_eq!(own.for_workloads(5).allowed(), seconds(50));
+        assert_eq!(own.within(&own.limited_to(Some(seconds(600))), 2).allowed(), seconds(10));
+        assert!(own.within(&own.limited_to(Some(seconds(4))), 2).allowed() <= seconds(2));
     }
 
     #[test]

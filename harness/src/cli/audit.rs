@@ -94,12 +94,12 @@ impl AuditCommand {
         self.add_own_options(plan.peak());
         let left_out = plan.leave_out(&mut self.selection, &self.options, self.seed);
         self.selection.check().usage()?;
-        let plan = if cluster.as_ref().is_some_and(ClusterFile::is_ours) {
-            Plan::in_groups(&self.selection.guarantees(), self.time, overlap)
-        } else {
-            Plan::new(self.selection.guarantees(), self.time, overlap)
-        };
-        let plan = plan.with_baseline(self.known.clone()).with_cases(self.api_cases());
+        let complete = |plan: Plan| plan.with_baseline(self.known.clone()).with_cases(self.api_cases());
+        // Some options, such as the fault `surge`, need a run for each workload.
+        let plan = Some(complete(Plan::in_groups(&self.selection.guarantees(), self.time, overlap)))
+            .filter(|_| cluster.as_ref().is_some_and(ClusterFile::is_ours))
+            .filter(|in_groups| in_groups.suite(&self.options, self.seed).is_ok())
+            .unwrap_or_else(|| complete(Plan::new(self.selection.guarantees(), self.time, overlap)));
 
         let (mut suite, mut limits, shortfall) = plan.suite(&self.options, self.seed).usage()?;
         suite.fails_fast = self.fail_fast;

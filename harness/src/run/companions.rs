@@ -18,6 +18,7 @@ use super::driver::{Driver, Prepared, SetUpFailure};
 use super::record::{LoadRecord, Record};
 use super::recording::description;
 use super::{Course, Run, Surroundings};
+use crate::checking::Pace;
 use crate::spec::{TestSpec, rate_shares};
 use crate::target::System;
 
@@ -116,18 +117,20 @@ impl Run {
         Ok((run, driver))
     }
 
-    /// Records that a default companion does not run, because the system rejected its set-up. Any other failure is returned.
+    /// Records that a default companion does not run, because of a limitation of the system. Any other failure is returned.
     fn omit(&mut self, spec: &TestSpec, failure: SetUpFailure) -> Result<(), SetUpFailure> {
         let name = spec.workload.name;
-        let (limitation, why) = match (failure, spec.workloads.chosen) {
-            (SetUpFailure::Environment(why), _) | (SetUpFailure::Rejected(why), Some(Choice::Named)) => {
-                return Err(SetUpFailure::Environment(format!("{name}: {why}")));
+        let is_named = spec.workloads.chosen == Some(Choice::Named);
+        let advice =
+            if self.spec.workloads.is_default { "; choose other workloads with --workload" } else { "" };
+        let (limitation, why) = match failure {
+            SetUpFailure::Limited(limitation, why) if !is_named => (limitation, why),
+            SetUpFailure::Environment(why) => {
+                return Err(SetUpFailure::Environment(format!("{name}: {why}{advice}")));
             }
-            (SetUpFailure::Usage(why) | SetUpFailure::Limited(_, why), Some(Choice::Named)) => {
-                return Err(SetUpFailure::Usage(why));
+            SetUpFailure::Usage(why) | SetUpFailure::Limited(_, why) => {
+                return Err(SetUpFailure::Usage(why + advice));
             }
-            (SetUpFailure::Limited(limitation, why), _) => (limitation, why),
-            (SetUpFailure::Usage(why) | SetUpFailure::Rejected(why), _) => (Limitation::NotOffered, why),
         };
         let is_in_baseline =
             spec.baseline.as_ref().is_some_and(growler_results::baseline::Gate::has_workload);
@@ -194,12 +197,18 @@ impl Run {
         note.into_iter().chain(details.map(|text| Note::new(NoteKind::Detail, text))).collect()
     }
 
+    /// Starts the time for the checks of all workloads. `None` without companions.
+    pub(super) fn shared_pace(&self, lead: &Record) -> Option<Pace> {
+        let pace = Pace::after(lead.load.elapsed).for_workloads(1 + self.companions.len());
+        (!self.companions.is_empty()).then(|| pace.limited_to(self.spec.options.check_time))
+    }
+
     /// Checks each companion and writes its report. `lead` is the record of this run.
-    pub(super) async fn finish_companions(&mut self, lead: &Record) -> Vec<Companion> {
+    pub(super) async fn finish_companions(&mut self, lead: &Record, pace: Option<Pace>) -> Vec<Companion> {
         let mut finished = Vec::new();
         for mut run in std::mem::take(&mut self.companions) {
             let record = run.record_beside(lead, &self.course);
-            finished.extend(run.check_and_report(record, Vec::new()).await.as_companion);
+            finished.extend(run.check_and_report(record, Vec::new(), pace).await.as_companion);
         }
         finished
     }

@@ -59,8 +59,6 @@ pub(crate) enum SetUpFailure {
     Usage(String),
     /// Like `Usage`, but because the server does not offer what the workload tests, or growler cannot test it there.
     Limited(Limitation, String),
-    /// The system responded to a request of the set-up with an error that a retry would repeat: exit code 4.
-    Rejected(String),
     /// The system or the machine failed: exit code 4.
     Environment(String),
 }

@@ -67,6 +67,8 @@ pub(super) struct Context {
     pub(super) exchanges: Option<Exchanges>,
     /// The results of the workloads that ran beside this one.
     pub(super) companions: Vec<Companion>,
+    /// The time for the checks of all workloads, if the run has several.
+    pub(super) shared_pace: Option<Pace>,
 }
 
 /// A run whose load has ended, while its verdict is being computed.
@@ -80,7 +82,7 @@ struct Ending {
 
 /// Checks the history, decides the verdict, and writes the results and the report.
 pub(super) async fn finish(context: Context, folder: RunFolder, record: Record) -> Finished {
-    let is_one_of_several = context.spec.is_companion() || !context.companions.is_empty();
+    let is_one_of_several = context.shared_pace.is_some();
     context.progress.phase("check", if is_one_of_several { context.spec.workload.name } else { "" });
     let run = RecordedRun { folder, test: record.test, end: record.end };
     let mut guard = Guard::new(&run.folder, &context.interrupt);
@@ -97,6 +99,9 @@ pub(super) async fn finish(context: Context, folder: RunFolder, record: Record) 
     let has_many_cases = spec.has_recorded_cases() || spec.ends_with_cases();
     let pace =
         Pace::after(ending.load.elapsed).with_cases(has_many_cases).limited_to(spec.options.check_time);
+    // A companion leaves half of the time to those that follow.
+    let parts = if spec.is_companion() { 2 } else { 1 };
+    let pace = ending.context.shared_pace.map_or(pace, |whole| pace.within(&whole, parts));
     let evaluation = ending.check(&pace).await;
     let excluded = ending.exclude_findings(&evaluation).await;
     ending.run.end.reasons.extend(covered.and(excluded).err());
@@ -255,7 +260,7 @@ impl Ending {
     async fn measure_sensitivity(&mut self, checked: &Checked, pace: &Pace) {
         let Context { spec, interrupt, progress, .. } = &self.context;
         if interrupt.requested()
-            || !sensitivity::matters(checked, &self.run, &self.results(&self.judge(checked)))
+            || !sensitivity::matters(checked, &self.run, &self.results(&self.judge(checked)).of_lead())
         {
             return;
         }

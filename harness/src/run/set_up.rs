@@ -137,7 +137,7 @@ impl Run {
                 self.test.limitation = Some(limitation);
                 self.reasons.push(Reason::usage(why));
             }
-            Some(Err(SetUpFailure::Environment(why) | SetUpFailure::Rejected(why))) => {
+            Some(Err(SetUpFailure::Environment(why))) => {
                 let why = self.with_advice_if_gone(system, why).await;
                 self.reasons.push(Reason::environment(why));
             }
@@ -224,7 +224,7 @@ impl Run {
             Err(SetUpFailure::Usage(why) | SetUpFailure::Limited(_, why)) => {
                 self.reasons.push(Reason::usage(why));
             }
-            Err(SetUpFailure::Environment(why) | SetUpFailure::Rejected(why)) => {
+            Err(SetUpFailure::Environment(why)) => {
                 self.reasons.push(Reason::environment(why));
             }
         }

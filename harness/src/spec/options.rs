@@ -369,7 +369,7 @@ pub(crate) struct TestOptions {
     #[arg(help_heading = VERDICT, hide_short_help = true)]
     pub(crate) min_sensitivity: f64,
 
-    /// Time limit for checking [default: 10 s or a third of the run, whichever is more]
+    /// Time limit for checking [default: 10 s for each workload or a third of the run, whichever is more]
     #[arg(long, value_parser = duration, value_name = "TIME")]
     #[arg(help_heading = VERDICT, hide_short_help = true)]
     pub(crate) check_time: Option<Duration>,

@@ -124,7 +124,7 @@ mod tests {
             ("--slo p99<1s", ALL),
             ("--workload register", "register"),
             ("--workload set,bank", "set bank"),
-            ("--workload register --optional-workloads counter,api", "register counter"),
+            ("--workload register --optional-workloads counter", "register counter"),
             ("--store quorum", "register set"),
             ("--promise eventual", "register set"),
             ("--promise linearizable", "register cas-register"),

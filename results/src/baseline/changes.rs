@@ -106,6 +106,11 @@ impl Changes {
         (has_new && !self.update) || self.failing_cases().next().is_some()
     }
 
+    /// Whether the run fails the gate with no anomaly but known ones, which have become more frequent.
+    pub(crate) fn has_only_rises(&self) -> bool {
+        self.is_worse() && !self.new.is_empty() && self.new.iter().all(|change| change.rise.is_some())
+    }
+
     /// The recorded cases that fail differently, but only where the baseline lacks a step's result. They may be regressions.
     /// Empty if an update was requested.
     pub fn incomparable_cases(&self) -> impl Iterator<Item = &Change> {

@@ -286,7 +286,7 @@ fn advice(run: &Changes) -> Vec<String> {
         notes.push("record the fixes with --baseline-update, so that the gate protects them".to_owned());
     }
     if !run.uncounted.is_empty() && !run.is_worse() {
-        notes.push("the baseline has no counts, so a known anomaly may have got worse; record them with --baseline-update".to_owned());
+        notes.push("the baseline lacks counts, so a known anomaly may have got worse; record them with --baseline-update".to_owned());
     }
     if has_losses && !run.update {
         notes.push("if the server is meant to support less, accept that with --baseline-update".to_owned());

@@ -1,12 +1,12 @@
 //! How often an anomaly showed, and whether a run shows it so much more often than its baseline that chance cannot explain it.
 //!
 //! Findings cluster: one failover can lose hundreds of writes. So the findings of one *period* count as one *incident*. A period is
-//! a fault, with those that overlap it, or a tenth of a second without one. A rise fails the gate only if it has all of these:
+//! a fault, with those that overlap it and the recovery, or a tenth of a second without one. A rise fails the gate only if it has all of these:
 //!
 //! - It is large: `FACTOR` times the findings for each operation.
 //! - It is significant. If the system is unchanged, each incident is as likely to be in the run as its share of the operations
 //!   says, and so is each of the largest incidents. One of these two tests must give a probability below `CHANCE_MAX`.
-//! - It lasts: its incidents span half of the load, so that a single burst without a fault is never enough.
+//! - It lasts: the middle half of its incidents spans a quarter of the load, so that a single burst without a fault is never enough.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -26,6 +26,9 @@ const CHANCE_MAX: f64 = 0.001;
 
 /// The length of a period without faults. A fault's period begins this much early, since it can undo the last writes before it.
 const SLOT_NS: u64 = 100_000_000;
+
+/// How long after a fault its period lasts, unless the next one begins.
+const RECOVERY_NS: u64 = 2_000_000_000;
 
 /// How often an anomaly showed in one run.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -141,11 +144,12 @@ impl Part {
             let known: u64 = part.incidents.values().sum();
             part.findings = (u128::from(known) * u128::from(total) / times.len().max(1) as u128) as u64;
 
-            let position = |time: Option<&u64>| load.partition_point(|start| Some(start) < time);
-            let span = position(part.incidents.keys().next_back()) - position(part.incidents.keys().next());
+            let starts = Vec::from_iter(part.incidents.keys());
+            let position = |nth: usize| load.partition_point(|start| Some(&start) < starts.get(nth));
+            let span = position(starts.len() * 3 / 4) - position(starts.len() / 4);
             // The findings that were only counted may have continued for as long again, in proportion.
             part.is_lasting =
-                2 * span as u128 * u128::from(total) >= load.len() as u128 * times.len() as u128;
+                4 * span as u128 * u128::from(total) >= load.len() as u128 * times.len() as u128;
         }
         parts
     }
@@ -184,6 +188,12 @@ impl Tally {
 }
 
 impl Frequency {
+    /// Whether it has operations in each part in which a `later` run has findings, so that their rates can be compared.
+    pub(super) fn covers(&self, later: &Self) -> bool {
+        let pairs = [(self.without_faults, later.without_faults), (self.with_faults, later.with_faults)];
+        pairs.iter().all(|(before, now)| before.operations > 0 || now.findings == 0)
+    }
+
     /// The higher of two runs' rates, for each part. A gate must accept every run that was recorded.
     pub(super) fn or_higher(self, other: Self) -> Self {
         Self {
@@ -225,6 +235,10 @@ fn fault_periods(plan: &Plan) -> Vec<Range<u64>> {
             Some(last) if from <= last.end => last.end = last.end.max(to),
             _ => periods.push(from..to),
         }
+    }
+    let mut next = u64::MAX;
+    for period in periods.iter_mut().rev() {
+        (period.end, next) = (period.end.saturating_add(RECOVERY_NS).min(next), period.start);
     }
     periods
 }
@@ -276,6 +290,12 @@ mod tests {
             ("fewer", all(500), all(5), false),
             ("one large fault", vec![2 * SECOND], vec![5 * SECOND; 900], false),
             ("one burst without a fault", vec![SECOND], spread(900, 3 * SECOND, 5 * SECOND), false),
+            (
+                "a burst and a stray",
+                vec![SECOND],
+                [spread(900, 3 * SECOND, 5 * SECOND), vec![28 * SECOND]].concat(),
+                false,
+            ),
             ("every fault loses far more", in_each_fault(2), in_each_fault(60), true),
             ("losses without faults are added", in_each_fault(2), [in_each_fault(2), all(90)].concat(), true),
         ] {

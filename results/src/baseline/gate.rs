@@ -320,9 +320,11 @@ impl Gate {
         };
         changes.new.extend(now.difference(before).map(change));
         changes.known.extend(now.intersection(before).cloned());
-        let lacks_counts = |name: &&String| !self.update && !self.record.frequencies.contains_key(*name);
-        let counted = observed.frequencies.keys().filter(|name| before.contains(*name));
-        changes.uncounted.extend(counted.filter(lacks_counts).cloned());
+        let is_covered = |name, now| self.record.frequencies.get(name).is_some_and(|known| known.covers(now));
+        let counted = observed.frequencies.iter().filter(|(name, _)| before.contains(*name) && !self.update);
+        changes
+            .uncounted
+            .extend(counted.filter(|(name, now)| !is_covered(*name, now)).map(|(name, _)| name.clone()));
         changes.not_seen.extend(before.difference(now).cloned());
     }
 

@@ -14,6 +14,14 @@ mod baseline;
 
 pub use baseline::read_as_baseline;
 
+/// What joins the workloads of one run in the name of its row in the audit's suite.
+pub const JOINER: &str = "+";
+
+/// The workloads of the row with this name. The first leads.
+pub fn workloads_of(row: &str) -> impl Iterator<Item = &str> {
+    row.split(JOINER)
+}
+
 /// `audit.json`, and what `growler audit --json` prints.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]

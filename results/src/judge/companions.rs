@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use growler_checker::collections::collect_tree::CollectTree;
 
 use crate::files::contents::RecordedRun;
-use crate::verdict::{Choice, Companion, FailedRequests, Reason, Results, Verdict};
+use crate::verdict::{Choice, Companion, FailedRequests, Limitation, Reason, Results, Verdict};
 
 /// The operations from which a function that never succeeded says something about the system.
 const OPERATIONS_MIN: u64 = 50;
@@ -25,9 +25,11 @@ impl Companion {
         let fails_often = results.failed_requests.as_ref().is_some_and(FailedRequests::prevent_a_pass);
         let serves_nothing = stats.ok * ONE_OK_IN < stats.ops
             || (stats.ops >= OPERATIONS_MIN && !coverage.never_ok.is_empty());
+        let lacks_final_reads =
+            coverage.ending.as_ref().is_some_and(|one| one.coverage().has_many_failures());
 
-        let is_too_small =
-            results.verdict == Verdict::Vacuous && !is_refused && !fails_often && !serves_nothing;
+        let has_failed = is_refused || fails_often || serves_nothing || lacks_final_reads;
+        let is_too_small = results.verdict == Verdict::Vacuous && !has_failed;
         let counts = run.test.chosen == Some(Choice::Named) || !is_too_small;
         Self { workload: run.test.workload.clone(), counts, results }
     }
@@ -45,13 +47,18 @@ pub(super) fn reasons(
     all.filter(|(own, _)| is_wanted(own.verdict) && !is_shared(own)).map(|(_, reason)| reason).collect()
 }
 
-/// A violation for each workload that the baseline has and the system no longer offers, unless the baseline is being updated.
+/// A reason for each workload that the baseline has and that could not be set up, unless the baseline is being updated.
 pub(super) fn lost_workloads(run: &RecordedRun) -> impl Iterator<Item = Reason> {
     let is_update = run.test.baseline.as_ref().is_some_and(|gate| gate.update);
     let omitted = run.test.omitted_workloads.iter();
-    omitted.filter(move |(_, omission)| omission.is_regression() && !is_update).map(|(name, omission)| {
-        let text = format!("new: {name} is no longer offered: {}", omission.why);
-        Reason { workload: Some(name.clone()), ..Reason::new(Verdict::Violation, text) }
+    omitted.filter(move |(_, omission)| omission.is_in_baseline && !is_update).map(|(name, omission)| {
+        let (verdict, what) = match omission.limitation {
+            Limitation::NotOffered => (Verdict::Violation, format!("new: {name} is no longer offered")),
+            Limitation::Untestable => {
+                (Verdict::Vacuous, format!("{name} is in the baseline, but did not run"))
+            }
+        };
+        Reason { workload: Some(name.clone()), ..Reason::new(verdict, format!("{what}: {}", omission.why)) }
     })
 }
 

@@ -108,8 +108,9 @@ impl Judgement<'_> {
         reasons.extend(grounds.others.iter().cloned());
         reasons.extend(self.run_checks.undecided());
 
-        // Gaps in coverage matter only if nothing was found, and if the run was not prevented or interrupted.
-        let is_refuted = grounds.has_expected || Verdict::of(&reasons) == Verdict::Violation;
+        // Gaps in coverage matter only if this workload found nothing, and if the run was not prevented or interrupted.
+        let is_own_violation = |one: &Reason| one.verdict == Verdict::Violation && one.workload.is_none();
+        let is_refuted = grounds.has_expected || reasons.iter().any(is_own_violation);
         let is_in_vain = run
             .is_some_and(|run| run.end.has(Verdict::Usage) || run.end.has(Verdict::Interrupted))
             || (checked.outcomes.counts().ops == 0 && !reasons.is_empty());

@@ -38,7 +38,7 @@ mod operations;
 mod requests;
 pub mod run;
 pub mod text;
-mod workloads;
+pub(crate) mod workloads;
 pub(crate) mod wrapping;
 
 use std::fs::OpenOptions;

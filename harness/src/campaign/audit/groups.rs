@@ -5,15 +5,13 @@
 
 use std::time::Duration;
 
+use growler_results::files::audit::JOINER;
 use growler_workloads::audit::Guarantee;
 use growler_workloads::descriptor::{Descriptor, TableKind};
 
 use crate::spec::{DEFAULT_COMPANIONS, LONGEST};
 
 const LEAD: &str = "register";
-
-/// What joins the names of a group's workloads in the name of its row.
-pub(super) const JOINER: &str = "+";
 
 /// The longest audit with groups.
 const AUDIT_MAX: Duration = Duration::from_secs(10 * 60);

@@ -11,7 +11,7 @@ use growler_checker::finding::{self, BaselineStatus, NoteKind};
 use growler_checker::history::History;
 use growler_checker::verdict::stats::{Stat, Stats};
 use growler_results::baseline::Changes;
-use growler_results::files::audit::Answer;
+use growler_results::files::audit::{Answer, workloads_of};
 use growler_results::files::recording::{Reading, Recording};
 use growler_results::files::suite::{Row, Run, SuiteFile};
 use growler_results::verdict::{Limitation, Verdict};
@@ -19,7 +19,6 @@ use growler_results::{Results, RunFolder, TestFile};
 use growler_workloads::audit::{Attribution, Evidence, Guarantee, attribute};
 use itertools::Itertools;
 
-use super::groups::JOINER;
 use super::selection::Selection;
 use crate::spec::API;
 
@@ -64,7 +63,7 @@ impl Outcome {
             let rows = suite
                 .rows
                 .iter()
-                .positions(|row| row.name.split(JOINER).any(|one| one == guarantee.workload));
+                .positions(|row| workloads_of(&row.name).any(|one| one == guarantee.workload));
             let rows = Vec::from_iter(rows.map(Some));
             for row in if rows.is_empty() { vec![None] } else { rows } {
                 let (run, omission) = (Run::default(), None);
@@ -90,22 +89,23 @@ impl Outcome {
 
         let folder = RunFolder::open(&directory.join(&relative))?;
         let all = read_results(folder.path())?;
-        if row.name.split(JOINER).next() == Some(name) {
+        if workloads_of(&row.name).next() == Some(name) {
             self.adopt(&all.of_lead());
             return self.load(folder.path());
         }
         if let Some(companion) = all.companions.iter().find(|companion| companion.workload == name) {
             self.adopt(&companion.results);
-            self.run.run = Some(format!("{relative}/workloads/{name}"));
-            return self.load(folder.of_companion(name)?.path());
+            let own = folder.of_companion(name)?;
+            self.run.run = Some(format!("{relative}/{}", own.path().strip_prefix(folder.path())?.display()));
+            return self.load(own.path());
         }
 
         // Unless it was left out, the run failed before its load, and that verdict stands.
         let mut test: TestFile = folder.read_json(&folder.test_json())?.unwrap_or_default();
         self.run.stats = None;
         if let Some(omission) = test.omitted_workloads.remove(name) {
-            let is_lost = all.reasons.iter().any(|reason| reason.workload.as_deref() == Some(name));
-            self.run.verdict = Some(if is_lost { Verdict::Violation } else { Verdict::Usage });
+            let if_lost = all.reasons.iter().find(|reason| reason.workload.as_deref() == Some(name));
+            self.run.verdict = Some(if_lost.map_or(Verdict::Usage, |reason| reason.verdict));
             (self.run.also, self.run.reasons) = (Vec::new(), vec![omission.why]);
             self.omission = Some(omission.limitation);
         }

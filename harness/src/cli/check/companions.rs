@@ -1,6 +1,8 @@
 //! Checks the workloads that ran beside a run's first, so that the run gets its whole verdict again.
 
-use growler_checker::finding::{Note, NoteKind};
+use std::path::Path;
+
+use growler_checker::finding::Note;
 use growler_results::judge::Checked;
 use growler_results::verdict::{Companion, Reason, Verdict};
 use growler_results::{RecordedRun, TestFile};
@@ -11,7 +13,7 @@ use crate::memory::MemoryLimit;
 use crate::spec::Bounds;
 
 impl CheckCommand {
-    /// Adds the results of the other workloads of `run`, unless an option says how to check one particular history.
+    /// Adds the results of the other workloads of `run`. Options that say how to check one particular history do not apply to them.
     pub(super) fn add_companions(
         &self,
         checked: &mut Checked,
@@ -21,12 +23,11 @@ impl CheckCommand {
         let names = &run.test.other_workloads;
         if let Some(option) = self.option_of_one_history().filter(|_| !names.is_empty()) {
             let text = format!(
-                "{}, because {option} applies to one history; their directories are in {}",
-                names.join(", "),
+                "{option} applies only to {}; the other workloads are checked as in the run, and their histories are in {}",
+                run.test.workload,
                 run.folder.path().join("workloads").display()
             );
-            checked.evaluation.remarks.push(Note::new(NoteKind::NotTested, text));
-            return Ok(());
+            checked.evaluation.remarks.push(Note::remark(text));
         }
 
         for name in names {
@@ -40,14 +41,30 @@ impl CheckCommand {
                 continue;
             };
             let other = RecordedRun { test: TestFile { other_workloads: Vec::new(), ..other.test }, ..other };
-            let command =
-                Self { history: folder.path().to_owned(), slo: Vec::new(), html: None, ..self.clone() };
+            let command = self.for_companion(other.folder.path());
             // Leak both, because work that exceeds a limit is left running and still uses them.
             let (command, other) = (&*Box::leak(Box::new(command)), &*Box::leak(Box::new(other)));
             let (results, _) = command.results(Some(other), memory)?;
             checked.companions.push(Companion::of(other, results));
         }
         Ok(())
+    }
+
+    fn for_companion(&self, history: &Path) -> Self {
+        Self {
+            history: history.to_owned(),
+            model: None,
+            model_command: None,
+            promise: None,
+            initial: None,
+            // An expected anomaly need not show in every workload.
+            allow: [self.allow.as_slice(), &self.expect].concat(),
+            expect: Vec::new(),
+            slo: Vec::new(),
+            html: None,
+            bounds: Bounds { max_staleness: None, ..self.bounds },
+            ..self.clone()
+        }
     }
 
     fn option_of_one_history(&self) -> Option<&'static str> {

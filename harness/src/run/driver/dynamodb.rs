@@ -205,7 +205,6 @@ fn failure(error: &SetUpError) -> SetUpFailure {
             |why| SetUpFailure::Limited(Limitation::Untestable, why)
         }
         SetUpError::Unsupported { limitation: None, .. } => SetUpFailure::Usage,
-        SetUpError::Refused { .. } | SetUpError::NotUnderstood { .. } => SetUpFailure::Rejected,
         _ => SetUpFailure::Environment,
     };
     failure(error.to_string())

@@ -134,6 +134,7 @@ impl ScenarioHost for Host {
         }
         observations.push(Observation::CatchUpTime(*self.catch_up_time.lock()));
         observations.extend(self.maintenance.is_running().then_some(Observation::Maintaining));
+        let lacks_minimums = self.lanes().any(|lane| lane.load.lacks_minimums());
         observations.push(Observation::Load(LoadState {
             is_at_checkpoint,
             paused: self.load.paused(),
@@ -144,7 +145,7 @@ impl ScenarioHost for Host {
             has_done_mix: self.load.has_emptied()
                 && self.deleting.as_ref().is_none_or(JoinHandle::is_finished),
             is_ahead_of_rate: self.load.is_ahead_of_rate(),
-            lacks_minimums: self.load.lacks_minimums(),
+            lacks_minimums,
             lacks_failovers: self
                 .log
                 .read(|events| self.failovers.of(events))

@@ -52,7 +52,7 @@ impl Run {
                 Survey { driver, nodes, members, services }.advice(self.start_patience()).await
             }
             Err(SetUpFailure::Limited(..)) => None,
-            Err(SetUpFailure::Usage(why) | SetUpFailure::Rejected(why) | SetUpFailure::Environment(why)) => {
+            Err(SetUpFailure::Usage(why) | SetUpFailure::Environment(why)) => {
                 let Some(services) = driver.salvage_probes().await else { return outcome };
                 let advice = Survey { driver, nodes, members, services }.advice(Duration::ZERO).await;
                 advice.map(|advice| format!("{advice}; the set-up failed: {why}"))

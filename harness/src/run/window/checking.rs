@@ -152,6 +152,7 @@ pub(crate) fn check_window(mut spec: TestSpec, folder: &Path) -> Result<Verdict,
             checks: Some(checks),
             custom: None,
             companions: Vec::new(),
+            shared_pace: None,
             exchanges: None,
         };
         let results = end::finish(context, folder, record).await.results;

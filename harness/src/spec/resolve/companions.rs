@@ -31,9 +31,10 @@ pub(super) fn choose(lead: &TestSpec, linked: Option<&Linked>) -> anyhow::Result
             .companions
             .push(companion.with_context(|| format!("--workload {}", options.workload.join(",")))?);
     }
-    let optional = options.optional_workloads.iter().map(String::as_str);
-    for name in optional
-        .chain(DEFAULT_COMPANIONS.into_iter().filter(|_| is_default && options.optional_workloads.is_empty()))
+    for name in &options.optional_workloads {
+        workloads.companions.push(companion(lead, name, Choice::Default, linked)?);
+    }
+    for name in DEFAULT_COMPANIONS.into_iter().filter(|_| is_default && options.optional_workloads.is_empty())
     {
         match companion(lead, name, Choice::Default, linked) {
             Ok(companion) => workloads.companions.push(companion),

@@ -19,7 +19,7 @@ pub(super) fn select_for(
     has_faults: bool,
 ) -> anyhow::Result<BTreeMap<String, Maintenance>> {
     let mut commands = select(file, &options.maintenance, options.lead(), has_faults)?;
-    for workload in options.workload.iter().skip(1) {
+    for workload in options.workload.iter().skip(1).chain(&options.optional_workloads) {
         let suitable = select(file, &options.maintenance, workload, has_faults)?;
         commands.retain(|name, _| suitable.contains_key(name));
     }

@@ -43,17 +43,9 @@ pub struct Omission {
     pub limitation: Limitation,
     /// The explanation.
     pub why: String,
-    /// True if the baseline has results of it, and otherwise absent.
+    /// True if the baseline has results of it, and its set-up failed. Otherwise absent.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_in_baseline: bool,
-}
-
-impl Omission {
-    /// Whether the system offered the workload when the baseline was recorded, and now does not.
-    #[must_use]
-    pub fn is_regression(&self) -> bool {
-        self.is_in_baseline && self.limitation == Limitation::NotOffered
-    }
 }
 
 impl Companion {
@@ -106,7 +98,17 @@ impl Results {
     /// How each workload differs from the baseline.
     #[must_use]
     pub fn all_changes(&self) -> Vec<Changes> {
-        self.of_each_workload().filter_map(|results| results.baseline.clone()).collect()
+        let has_run = |name: &String| self.companions.iter().any(|companion| companion.workload == *name);
+        let violated = self.reasons.iter().filter(|reason| reason.verdict == Verdict::Violation);
+        let lost = violated.filter_map(|reason| reason.workload.clone()).filter(|name| !has_run(name));
+        let lost = lost.map(|workload| Changes {
+            lost_features: vec![format!("the workload {workload}")],
+            workload,
+            recorded: true,
+            file: self.baseline.as_ref().map(|changes| changes.file.clone()).unwrap_or_default(),
+            ..Changes::default()
+        });
+        self.of_each_workload().filter_map(|results| results.baseline.clone()).chain(lost).collect()
     }
 
     /// The results as if the lead had run alone.
@@ -117,7 +119,9 @@ impl Results {
         }
         let reasons = Vec::from_iter(self.reasons.iter().filter(|reason| reason.workload.is_none()).cloned());
         let (verdict, also) = Verdict::with_outranked(&reasons);
-        Self { verdict, also, reasons, companions: Vec::new(), ..self.clone() }
+        let of_others = Vec::from_iter(self.companions.iter().flat_map(|companion| companion.notes(&[])));
+        let notes = Vec::from_iter(self.notes.iter().filter(|note| !of_others.contains(note)).cloned());
+        Self { verdict, also, reasons, notes, companions: Vec::new(), ..self.clone() }
     }
 }
 

@@ -115,8 +115,9 @@ impl Entry {
         }
         if let Some(results) = self.file::<Results>(path, "results.json") {
             self.verdict = Some(results.verdict);
-            self.operations = Some(results.stats.ops);
-            for (kind, count) in results.checks.values().flat_map(counts_by_name) {
+            self.operations = Some(results.of_each_workload().map(|one| one.stats.ops).sum());
+            let checks = results.of_each_workload().flat_map(|one| one.checks.values());
+            for (kind, count) in checks.flat_map(counts_by_name) {
                 self.add_anomalies(kind.to_owned(), count);
             }
         }
@@ -138,6 +139,7 @@ impl Entry {
         self.length_ms = test.timings.phases.iter().map(|phase| phase.end_ns / 1_000_000).max();
         self.seeds.insert(test.seed);
         self.workloads.extend(Some(test.workload).filter(|name| !name.is_empty()));
+        self.workloads.extend(test.other_workloads);
         self.systems.extend(Some(test.system.description).filter(|name| !name.is_empty()));
     }
 

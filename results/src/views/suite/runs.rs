@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use growler_plan::Plan;
 
+use crate::files::audit::workloads_of;
 use crate::files::run::RunFolder;
 use crate::files::suite::{Row, Run, SuiteFile, SuiteFolder};
 use crate::files::test_file::TestFile;
@@ -81,7 +82,7 @@ impl SuiteRuns {
     /// The diagnostics of one workload of an audit, whose rows are named after their workloads.
     pub(crate) fn of_workload<'r>(&'r self, workload: &'r str) -> impl Iterator<Item = &'r Diagnostic> {
         self.diagnostics.iter().flat_map(move |((row, _), found)| {
-            let lead = row.split('+').next();
+            let lead = workloads_of(row).next();
             found.iter().filter(move |one| one.workload.as_deref().or(lead) == Some(workload))
         })
     }

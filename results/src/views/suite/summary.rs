@@ -14,6 +14,7 @@ use crate::text::words::{abridged, counted, grouped};
 use crate::verdict::Verdict;
 use crate::views::summary::data::{Command, Fact, Summary};
 use crate::views::summary::diagnostic::Diagnostic;
+use crate::views::summary::workloads;
 
 const RERUNS_MAX: usize = 5;
 
@@ -65,7 +66,10 @@ fn findings(suite: &SuiteFile, runs: &SuiteRuns) -> Vec<Diagnostic> {
             } else if merged.len() < KINDS_MAX {
                 let mut first = finding.clone();
                 first.notes.push(format!("in {}, seed {}", row.name, run.seed));
-                first.report = run.report();
+                let of_companion =
+                    finding.workload.as_deref().and_then(workloads::report).zip(run.run.as_ref());
+                first.report =
+                    of_companion.map(|(page, run)| format!("{run}/{page}")).or_else(|| run.report());
                 merged.push(first);
             }
         }

@@ -7,7 +7,7 @@ use crate::analysis::meaning::{is_of_the_promise, is_sequential};
 use crate::baseline::Changes;
 use crate::files::contents::Contents;
 use crate::text::words::{grouped, join_and};
-use crate::verdict::{Companion, Omission, Results, Verdict};
+use crate::verdict::{Companion, Results, Verdict};
 
 /// What the verdict means here, in one sentence.
 pub(super) fn of(contents: &Contents<'_>) -> String {
@@ -31,6 +31,9 @@ pub(super) fn of(contents: &Contents<'_>) -> String {
             "The baseline now records this run.".to_owned()
         }
         Some(Verdict::Pass) if changes.is_some() => "Nothing is worse than in the baseline.".to_owned(),
+        Some(Verdict::Violation) if changes.is_some_and(Changes::has_only_rises) => {
+            "A known anomaly has become far more frequent than in the baseline.".to_owned()
+        }
         Some(Verdict::Violation) if changes.is_some_and(Changes::is_worse) => {
             "The run found failures that the baseline does not have.".to_owned()
         }
@@ -62,7 +65,7 @@ fn culprit(results: &Results) -> Option<&Companion> {
 }
 
 fn lacks_workload(contents: &Contents<'_>) -> bool {
-    contents.test.iter().flat_map(|test| test.omitted_workloads.values()).any(Omission::is_regression)
+    contents.test.iter().flat_map(|test| test.omitted_workloads.values()).any(|one| one.is_in_baseline)
 }
 
 fn passed(contents: &Contents<'_>, promised: &str) -> String {

@@ -115,9 +115,12 @@ impl Summary {
     }
 
     /// Sets the verdict's reasons to those that no diagnostic shows. If the verdict is a violation, the reasons for an
-    /// undecided check become detailed notes instead.
+    /// undecided check, and those of a workload that tested too little, become detailed notes instead.
     fn add_reasons(&mut self, results: &Results) {
-        let undecided = results.reasons.iter().filter(|reason| reason.verdict == Verdict::Unknown);
+        let undecided = results.reasons.iter().filter(|reason| {
+            reason.verdict == Verdict::Unknown
+                || (reason.verdict == Verdict::Vacuous && !results.companions.is_empty())
+        });
         let is_minor = |text: &String| {
             results.verdict == Verdict::Violation && undecided.clone().any(|reason| reason.text == *text)
         };

@@ -1,5 +1,6 @@
 //! What the summary of a run says about its companions: the workloads that ran beside the first.
 
+use growler_checker::verdict::Validity;
 use growler_checker::verdict::status::CheckStatus;
 
 use super::checks;
@@ -39,7 +40,7 @@ fn diagnostics_of(companion: &Companion, run: &RunFolder) -> Vec<Diagnostic> {
 }
 
 /// The path of a companion's page, from the lead's.
-pub(super) fn report(workload: &str) -> Option<String> {
+pub(crate) fn report(workload: &str) -> Option<String> {
     folder_name(workload).ok().map(|name| format!("{WORKLOADS}/{name}/index.html"))
 }
 
@@ -57,7 +58,8 @@ impl Summary {
     /// Adds each companion's row for the page, and its checks. The line of a check gives its worst result. A check that the lead
     /// lacks gets a line of the short summary only if it did not pass.
     pub(super) fn add_companions(&mut self, results: &Results) {
-        for Companion { workload, counts, results: own } in &results.companions {
+        for (position, Companion { workload, counts, results: own }) in results.companions.iter().enumerate()
+        {
             self.workloads.push(WorkloadRow {
                 name: workload.clone(),
                 verdict: if *counts { own.verdict.name() } else { "not tested" },
@@ -71,12 +73,13 @@ impl Summary {
                     continue;
                 }
                 let text = format!("{text} in {workload}");
+                let earlier =
+                    results.of_each_workload().take(1 + position).filter_map(|one| one.checks.get(&label));
+                let worst = earlier.map(|check| check.valid).max().unwrap_or(Validity::Valid);
                 match self.outcomes.iter_mut().find(|line| line.label == label) {
-                    Some(line) if line.text.starts_with("valid") => line.text = text,
-                    Some(line)
-                        if status == Some(CheckStatus::Failed) && !line.text.starts_with("INVALID") =>
-                    {
-                        line.text = format!("{text}; {}", line.text);
+                    Some(line) if worst == Validity::Valid => line.text = text,
+                    Some(line) if worst < own.checks[&label].valid => {
+                        line.text = format!("{text}; {}", line.text)
                     }
                     Some(line) => line.text += &format!("; {text}"),
                     None => self.outcomes.push(Fact::new(label, text)),

@@ -14,6 +14,7 @@ use growler_workloads::workload::{BACK_OFF, Service};
 
 use super::client::{ClientError, Trouble};
 use super::pool::{Shared, nodes_in_use};
+use super::process::Breach;
 use super::{External, hides_name};
 use crate::run::driver::{PROBE_KEY, Prepared, SetUpFailure, leadership};
 
@@ -81,7 +82,13 @@ impl External {
             return Err(not_offered(format!("the client lacks {}", missing.join(", "))));
         }
         match start(client).await {
-            Err(e) if self.is_optional => return Err(not_offered(e.report)),
+            Err(e) if self.is_optional && e.trouble == Trouble::Incompatible => {
+                return Err(not_offered(e.report));
+            }
+            // It may exit at a workload's name that it does not know.
+            Err(e) if self.is_optional => {
+                return Err(SetUpFailure::Limited(Limitation::Untestable, e.report));
+            }
             started => started?,
         }
         self.is_set_up = true;
@@ -97,9 +104,16 @@ impl External {
             return Ok(());
         }
         let call = || self.probe_call(PROBE_KEY, Service::Write);
-        match self.insist(&[self.route.entry(node)], [launcher.deadline(); 2], call).await {
-            Err(SetUpFailure::Environment(why)) => Err(SetUpFailure::Limited(Limitation::NotOffered, why)),
-            other => other,
+        let entry = self.route.entry(node);
+        let why = match self.insist(&[entry], [launcher.deadline(); 2], call).await {
+            Err(SetUpFailure::Environment(why)) => why,
+            other => return other,
+        };
+        match self.pool.probers[entry].lock().await.call(&call(), launcher.patience).await {
+            Ok(Reply::Ok(_)) => Ok(()),
+            Ok(Reply::Fail(_)) => Err(SetUpFailure::Limited(Limitation::NotOffered, why)),
+            Err(e) if e.trouble == Trouble::Breach(Breach::Silence) => Err(SetUpFailure::Environment(why)),
+            Ok(Reply::Info(_)) | Err(_) => Err(SetUpFailure::Limited(Limitation::Untestable, why)),
         }
     }
 
