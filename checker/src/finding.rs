@@ -179,10 +179,12 @@ impl Finding {
         }
     }
 
-    /// The index of the operation that tells when the anomaly arose: the one at fault, or else the wrong response.
+    /// The index of the operation that tells when the anomaly arose: the one at fault, or else the wrong response. Final reads
+    /// only reveal an anomaly of convergence, so there it is the first operation.
     #[must_use]
     pub fn origin(&self) -> Option<u64> {
-        self.cause.and_then(Op::index).or(self.details.wrong).or(self.anomaly.ops.last().copied())
+        let first = self.anomaly.ops.first().copied().filter(|_| matches!(self.facts, Facts::Eventual(_)));
+        self.cause.and_then(Op::index).or(first).or(self.details.wrong).or(self.anomaly.ops.last().copied())
     }
 
     /// Adds operations, by index, to the anomaly's context, which helps a reader but proves nothing. Skips those in the proof.

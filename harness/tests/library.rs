@@ -96,7 +96,7 @@ fn run(test: &Test, more: &[&str]) -> (Result<Outcome, growler::Error>, TempDir)
     let (listener, out) = (TcpListener::bind("127.0.0.1:0").unwrap(), TempDir::new().unwrap());
     let endpoint = format!("tcp://{}", listener.local_addr().unwrap());
     let options = "--seed 1 --rate 200 --concurrency 3 --keys 2 --timeout 1s --min-ok 50";
-    let run = TestRun::new(&out).endpoint(&endpoint).options(options).args(more);
+    let run = TestRun::new(&out).without("--workload").endpoint(&endpoint).options(options).args(more);
     (test.run(run.without("--min-exposure --min-sensitivity").arguments()), out)
 }
 

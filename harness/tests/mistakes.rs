@@ -74,7 +74,7 @@ const COMMAND_LINES: &[(&str, &str)] = &[
     ("test --faults crash", "did you mean `kill`?"),
     ("test --faults halves", "it is one of the plans, for `growler test --plan`"),
     ("audit --faults bank", "it is one of the workloads, for `growler test --workload`"),
-    ("test --workload register,bank", "a test runs one workload"),
+    ("test --workload register,api", "the api workload runs only alone"),
     ("test --set partition=3", "did you mean `partitions`?"),
     ("test --workload append", "did you mean `list-append`?"),
     // Files

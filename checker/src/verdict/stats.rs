@@ -131,3 +131,13 @@ impl Stats for BTreeMap<String, Value> {
         self.get(name)?.as_u64()
     }
 }
+
+/// The total number of findings with this name: the largest of `listed`, the number that are shown, and each check's count in
+/// `stats`. A check may list only some of its findings. Several checks may count the same ones, so the counts are not summed.
+pub fn total_of_anomaly<'s>(
+    name: &str,
+    listed: usize,
+    stats: impl Iterator<Item = &'s BTreeMap<String, Value>>,
+) -> u64 {
+    stats.filter_map(|stats| stats.count_of_anomaly(name)).fold(listed as u64, u64::max)
+}

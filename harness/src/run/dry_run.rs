@@ -102,17 +102,19 @@ pub(crate) fn outlook(spec: &TestSpec) -> Result<String, CommandError> {
     Ok(lines.join("\n"))
 }
 
-/// A line for each other workload.
+/// A line for the other workloads, and one for each default that cannot run.
 fn companions(spec: &TestSpec) -> Vec<String> {
-    let running = spec.companions().into_iter().map(|other| {
-        let condition =
-            if other.workloads.chosen == Some(Choice::Default) { ", if it is offered" } else { "" };
-        let (name, clients) = (other.workload.name, counted(other.load.concurrency, "client"));
-        format!("beside it: {name} with {clients}, against {}{condition}", other.promise)
+    let others = spec.companions();
+    let running = others.first().map(|first| {
+        let names =
+            Vec::from_iter(others.iter().map(|one| format!("{} ({})", one.workload.name, one.promise)));
+        let condition = if first.workloads.chosen == Some(Choice::Default) { ", if offered" } else { "" };
+        let clients = counted(first.load.concurrency, "client");
+        format!("beside it, with {clients} each{condition}: {}", names.join(", "))
     });
     let omitted =
         spec.workloads.omitted.iter().map(|(name, omission)| format!("without {name}: {}", omission.why));
-    running.chain(omitted).collect()
+    running.into_iter().chain(omitted).collect()
 }
 
 fn baseline(spec: &TestSpec) -> Option<String> {

@@ -60,7 +60,10 @@ fn baselines_are_read_whole() {
     for project in projects() {
         for (name, field) in files {
             let file = project.path().join(name);
-            let stored = json(&file);
+            let mut stored = json(&file);
+            // This key selected a weaker test, and is no result.
+            let records = stored[field].as_object_mut().into_iter().flat_map(|all| all.values_mut());
+            records.filter_map(Value::as_object_mut).for_each(|record| _ = record.remove("planner"));
             let read = json!(BaselineFile::read(&file).unwrap().unwrap());
 
             assert_eq!(read["workloads"], stored[field], "{name}");

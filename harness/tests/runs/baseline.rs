@@ -349,8 +349,8 @@ fn a_gate_needs_no_more_requests_than_its_recorded_cases() {
     assert!(!gate.contains("--min-ok"), "{gate}");
     let given = exits_with(3, here, &format!("{test} --baseline b.json --min-ok 500"));
     assert!(given.contains("--min-ok requires 500"), "{given}");
-    let first_update = exits_with(3, here, &format!("{test} --baseline new.json --baseline-update"));
-    assert!(first_update.contains("--min-ok requires 500"), "{first_update}");
+    let partial_update = exits_with(254, here, &format!("{test} --baseline new.json --baseline-update"));
+    assert!(partial_update.contains("omit --time") && !here.join("new.json").exists(), "{partial_update}");
 }
 
 #[test]

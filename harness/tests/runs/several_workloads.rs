@@ -26,7 +26,12 @@ fn a_pass_names_what_it_tested_and_what_it_did_not_and_leaves_no_table() {
     let (out, store) = (tempfile::tempdir().unwrap(), Store::start(&["--nodes", "1"]));
     let said = printed(0, &default_test(out.path()).endpoint(store.url()).output());
 
-    assert!(said.contains("tested: register, cas-register, list-append, bank and set against"), "{said}");
+    assert!(
+        said.contains(
+            "tested: register, cas-register, list-append and bank against dynamodb-region, set against"
+        ),
+        "{said}"
+    );
     assert!(said.contains("not tested: indexes, streams") && said.lines().count() <= 15, "{said}");
     assert_eq!(store.tables(), [""; 0]);
 

@@ -15,7 +15,7 @@ const MAINTENANCE_TIME: Duration = Duration::from_secs(2);
 
 pub(super) const EMPTY_STORE: DrawnScenario = DrawnScenario {
     name: "empty-store",
-    about: "reads and deletes every key, runs the maintenance commands, restarts all nodes, and reads the keys again; needs registers that can be deleted",
+    about: "reads and deletes every key of the first workload, runs the maintenance commands, restarts all nodes, and reads the keys again; needs registers that can be deleted",
     needs_disks: false,
     kinds: &[KILL, POWER_LOSS],
 };

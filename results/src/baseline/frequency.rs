@@ -6,20 +6,20 @@
 //! - It is large: `FACTOR` times the findings for each operation.
 //! - It is significant. If the system is unchanged, each incident is as likely to be in the run as its share of the operations
 //!   says, and so is each of the largest incidents. One of these two tests must give a probability below `CHANCE_MAX`.
-//! - It lasts: the middle half of its incidents spans a quarter of the load, so that a single burst without a fault is never enough.
+//! - It lasts: the middle half of its incidents spans a quarter of the load with faults, or of that without, so that one burst is not enough.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
 
 use growler_checker::Evaluation;
 use growler_checker::history::Outcome;
+use growler_checker::verdict::stats::total_of_anomaly;
 use growler_plan::{Plan, TOLD};
 use serde::{Deserialize, Serialize};
 use statrs::distribution::{Binomial, DiscreteCDF};
 
 use crate::history::long::Operations;
 use crate::text::words::{count, counted};
-use crate::verdict::findings::total;
 
 const FACTOR: f64 = 10.0;
 const CHANCE_MAX: f64 = 0.001;
@@ -28,7 +28,7 @@ const CHANCE_MAX: f64 = 0.001;
 const SLOT_NS: u64 = 100_000_000;
 
 /// How long after a fault its period lasts, unless the next one begins.
-const RECOVERY_NS: u64 = 2_000_000_000;
+const RECOVERY_NS: u64 = 1_000_000_000;
 
 /// How often an anomaly showed in one run.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -48,7 +48,7 @@ pub struct Frequency {
 pub struct Tally {
     /// The number of findings.
     pub findings: u64,
-    /// The number of operations that succeeded.
+    /// The number of operations that succeeded, without final reads.
     pub operations: u64,
     /// The number of faults that had a finding, or without faults, of tenths of a second.
     pub incidents: u64,
@@ -82,24 +82,25 @@ impl Occurrences {
         let faults = fault_periods(plan);
         let mut starts: BTreeMap<u64, Option<u64>> = BTreeMap::new();
         starts.extend(origins.values().flatten().map(|index| (*index, None)));
-        let (mut served, mut middle) = ([0_u64; 2], Vec::new());
+        let (mut served, mut samples) = ([0_u64; 2], [Vec::new(), Vec::new()]);
         operations.each_chunk(&mut |chunk| {
             for op in chunk {
                 starts.entry(op.index).and_modify(|start| *start = Some(op.start_ns()));
-                if op.outcome() == Outcome::Ok {
-                    served[usize::from(period(&faults, op.start_ns()).0)] += 1;
-                    middle
-                        .extend((served[0] + served[1]).is_multiple_of(SAMPLE_EVERY).then(|| op.start_ns()));
+                // Final reads only reveal what happened before them.
+                if op.outcome() == Outcome::Ok && !op.is_marked_final() {
+                    let part = usize::from(period(&faults, op.start_ns()).0);
+                    served[part] += 1;
+                    samples[part].extend(served[part].is_multiple_of(SAMPLE_EVERY).then(|| op.start_ns()));
                 }
             }
         });
-        middle.sort_unstable();
+        samples.iter_mut().for_each(|sample| sample.sort_unstable());
 
         let stats = || evaluation.reports.values().map(|report| &report.stats);
         let parts = |(name, indexes): (&String, &Vec<u64>)| {
             let times = Vec::from_iter(indexes.iter().filter_map(|index| starts[index]));
-            let total = total(name, times.len(), stats());
-            (name.clone(), Part::both(&times, total, served, &faults, &middle))
+            let total = total_of_anomaly(name, times.len(), stats());
+            (name.clone(), Part::both(&times, total, served, &faults, &samples))
         };
         Self(origins.iter().map(parts).collect())
     }
@@ -132,15 +133,21 @@ impl Occurrences {
 const SAMPLE_EVERY: u64 = 10;
 
 impl Part {
-    /// The parts without and with faults of an anomaly with `total` findings, of which some arose at `times`. `load` is a sorted
-    /// sample of the operations' starts.
-    fn both(times: &[u64], total: u64, served: [u64; 2], faults: &[Range<u64>], load: &[u64]) -> [Self; 2] {
+    /// The parts without and with faults of an anomaly with `total` findings, of which some arose at `times`. `samples` has
+    /// some of the starts of each part's operations, in order.
+    fn both(
+        times: &[u64],
+        total: u64,
+        served: [u64; 2],
+        faults: &[Range<u64>],
+        samples: &[Vec<u64>; 2],
+    ) -> [Self; 2] {
         let mut parts = served.map(|operations| Self { operations, ..Self::default() });
         for time in times {
             let (has_fault, start) = period(faults, *time);
             *parts[usize::from(has_fault)].incidents.entry(start).or_default() += 1;
         }
-        for part in &mut parts {
+        for (part, load) in parts.iter_mut().zip(samples) {
             let known: u64 = part.incidents.values().sum();
             part.findings = (u128::from(known) * u128::from(total) / times.len().max(1) as u128) as u64;
 
@@ -263,8 +270,8 @@ mod tests {
     /// Findings at these times, in 30 s with 200 operations a second. Every third second has a fault.
     fn run(times: &[u64]) -> Occurrences {
         let faults = Vec::from_iter((0..10).map(|nth| (3 * nth + 2) * SECOND..(3 * nth + 3) * SECOND));
-        let load = Vec::from_iter((0..600).map(|nth| nth * SECOND / 20));
-        let parts = Part::both(times, times.len() as u64, [4_000, 2_000], &faults, &load);
+        let load = (0..600).map(|nth| nth * SECOND / 20).partition(|ns| !period(&faults, *ns).0);
+        let parts = Part::both(times, times.len() as u64, [4_000, 2_000], &faults, &load.into());
         Occurrences([("a".to_owned(), parts)].into())
     }
 

@@ -9,6 +9,7 @@ use growler_checker::Evaluation;
 use growler_checker::accounting::final_coverage::FinalCoverage;
 use growler_checker::evaluation::with_run;
 use growler_checker::finding::{Finding, Note, NoteKind};
+use growler_checker::verdict::stats::total_of_anomaly;
 use growler_checker::verdict::stats::{Stat, Stats};
 use growler_checker::verdict::{Facets, Report, Validity};
 
@@ -16,7 +17,6 @@ use super::Checked;
 use super::run_checks::RunChecks;
 use crate::files::contents::RecordedRun;
 use crate::text::words::{count, counted, join_and};
-use crate::verdict::findings::total;
 use crate::verdict::{Expectations, figures};
 
 pub(super) const OTHER_MODELS: &str =
@@ -124,7 +124,7 @@ pub(super) fn permitted(reports: &BTreeMap<String, Report>, permitted: &[&Findin
         keys.extend(&finding.anomaly.key);
     }
     let describe = |(name, (listed, on)): (&str, (usize, BTreeSet<_>))| {
-        let total = total(name, listed, reports.values().map(|report| &report.stats));
+        let total = total_of_anomaly(name, listed, reports.values().map(|report| &report.stats));
         let least = if (listed as u64) < total { "at least " } else { "" };
         let on =
             if on.is_empty() { String::new() } else { format!(" on {least}{}", counted(on.len(), "key")) };

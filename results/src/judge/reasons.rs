@@ -27,6 +27,7 @@ use growler_checker::Evaluation;
 use growler_checker::anomaly::{METASTABLE_FAILURE, NODE_CRASHED, NOT_RECOVERED, SLO_MISSED, UNAVAILABLE};
 use growler_checker::evaluation::{Obstacle, cases_of, obstacles_with_baseline};
 use growler_checker::finding::Finding;
+use growler_checker::verdict::stats::total_of_anomaly;
 use growler_checker::verdict::{Report, Validity};
 
 use super::{Checked, Judgement, cases, companions, notes};
@@ -36,7 +37,7 @@ use crate::text::words::{count, counted, join_and};
 use crate::verdict::errors::RequestError;
 use crate::verdict::nodes::failovers::Disruptions;
 use crate::verdict::sensitivity::shortfalls;
-use crate::verdict::{Reason, Verdict, figures, findings};
+use crate::verdict::{Reason, Verdict, figures};
 
 /// What the checks and their findings contribute to the reasons.
 #[derive(Debug)]
@@ -336,7 +337,7 @@ fn violations(
         let listed = shown.iter().filter(|other| other.name() == name).count();
         // The checks' totals include findings that pass the baseline, so they are not used if this name has any.
         let has_known = found.iter().any(|other| other.name() == name && other.passes_baseline());
-        let total = findings::total(
+        let total = total_of_anomaly(
             name,
             listed,
             reports.values().filter(|_| !has_known).map(|report| &report.stats),

@@ -1,4 +1,4 @@
-//! Merges the findings of all checks into one list, without duplicates and with the most severe first, and counts their totals.
+//! Merges the findings of all checks into one list, without duplicates and with the most severe first.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -8,9 +8,7 @@ use growler_checker::collections::index_sort::IndexSort;
 use growler_checker::finding::class::FindingClass;
 use growler_checker::finding::facts::run::RunFacts;
 use growler_checker::finding::{Finding, Severity};
-use growler_checker::verdict::stats::Stats;
 use growler_checker::verdict::{Anomaly, Report, Validity};
-use serde_json::Value;
 
 use crate::text::words::grouped;
 
@@ -100,16 +98,6 @@ pub(crate) fn ranked<'a, T>(
     }
     all.index_sort_by_key(|(rank, _)| *rank);
     all.into_iter().map(|(_, one)| one).collect()
-}
-
-/// The total number of findings with this name: the largest of `listed`, the number that are shown, and each check's count in
-/// `stats`. A check may list only some of its findings. Several checks may count the same ones, so the counts are not summed.
-pub(crate) fn total<'s>(
-    name: &str,
-    listed: usize,
-    stats: impl Iterator<Item = &'s BTreeMap<String, Value>>,
-) -> u64 {
-    stats.filter_map(|stats| stats.count_of_anomaly(name)).fold(listed as u64, u64::max)
 }
 
 /// Creates a finding of the anomaly `name` that cites no operations, for a check of the run itself instead of its history.

@@ -9,13 +9,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use growler_checker::collections::collect_tree::CollectTree;
 use growler_checker::finding::{Finding, Note};
 use growler_checker::sensitivity::Sensitivity;
+use growler_checker::verdict::stats::total_of_anomaly;
 use growler_checker::verdict::stats::{Stat, Stats};
 use growler_checker::verdict::{Report, Validity};
 use serde::{Deserialize, Serialize};
 
 pub(crate) use self::companions::interleaved;
 pub use self::companions::{Choice, Companion, Omission};
-use super::{Exposure, FailedRequests, FailureReason, OpCounts, Reason, Standing, Verdict, findings};
+use super::{Exposure, FailedRequests, FailureReason, OpCounts, Reason, Standing, Verdict};
 use crate::baseline::{Changes, Record};
 use crate::text::words::grouped;
 use crate::verdict::figures::{Evaluation, Performance};
@@ -103,7 +104,7 @@ pub enum Limitation {
 pub(crate) fn counts_by_name(check: &Report) -> BTreeMap<&str, u64> {
     let listed = grouped(check.findings.iter().map(|finding| (finding.name(), ()))).into_iter();
     listed
-        .map(|(name, all)| (name, findings::total(name, all.len(), [&check.stats].into_iter())))
+        .map(|(name, all)| (name, total_of_anomaly(name, all.len(), [&check.stats].into_iter())))
         .collect_tree()
 }
 
@@ -157,7 +158,7 @@ impl Results {
         let stats = || self.checks.values().map(|check| &check.stats);
         listed
             .into_iter()
-            .map(|(name, listed)| (name, findings::total(name, listed.len(), stats())))
+            .map(|(name, listed)| (name, total_of_anomaly(name, listed.len(), stats())))
             .collect()
     }
 

@@ -23,6 +23,7 @@ fn workload(name: &str) -> ExternalWorkload {
         mode: Mode::Strong,
         terms: Terms::default(),
         convergence: Deadline::bound(PATIENCE),
+        recovery: PATIENCE,
         distrusts_images: false,
         clocks_jump: false,
         catch_up: Deadline::bound(PATIENCE),

@@ -9,7 +9,7 @@ use growler_checker::history::EventType;
 use growler_workloads::dynamodb::Client;
 use growler_workloads::generator::invocation;
 use growler_workloads::tables::Tracker;
-use growler_workloads::workload::{Completion, Deadline, Mode, Shape, Workload};
+use growler_workloads::workload::{Completion, Mode, Shape, Workload};
 use serde_json::{Value, json};
 
 use crate::clients::support::{DEADLINE, Probed, Reply, Seen, Server, shape};
@@ -92,9 +92,8 @@ impl Bench {
     async fn new(state: State) -> Self {
         let clock_start = Instant::now().checked_sub(Duration::from_secs(60)).unwrap();
         let table_wait = if state.never_finishes { Duration::from_millis(300) } else { DEADLINE };
-        let convergence = if state.index_lag == u32::MAX { Duration::from_millis(300) } else { DEADLINE };
-        let convergence = Deadline::bound(convergence);
-        let shape = Shape { convergence, clock_start, table_wait, ..shape(Mode::Strong, 4) };
+        let recovery = if state.index_lag == u32::MAX { Duration::from_millis(300) } else { DEADLINE };
+        let shape = Shape { recovery, clock_start, table_wait, ..shape(Mode::Strong, 4) };
         let state = Arc::new(Mutex::new(state));
         let shared = Arc::clone(&state);
         let server = Server::start(move |seen| shared.lock().unwrap().respond(seen)).await;

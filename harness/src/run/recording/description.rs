@@ -183,7 +183,7 @@ fn host(spec: &TestSpec) -> BTreeMap<String, Value> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::spec::{Arguments, Seeds};
+    use crate::spec::{Arguments, Seeds, TestOptions};
 
     fn recorded(spec: &TestSpec) -> TestFile {
         serde_json::from_value(json!(test_file(spec, jiff::Timestamp::UNIX_EPOCH))).unwrap()
@@ -195,6 +195,8 @@ mod tests {
         for (name, arguments) in Arguments::samples() {
             let options = arguments.options().unwrap();
             let mut spec = TestSpec { options: options.clone(), ..restore.clone() };
+            // The spec has the workload that its options resolve to.
+            let options = TestOptions { workload: vec![spec.workload.name.to_owned()], ..options };
             spec.promise = options.promise.clone().unwrap_or_default();
             spec.seeds = Seeds::new(options.seed.unwrap_or_default());
             let test = recorded(&spec);
