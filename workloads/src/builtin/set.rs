@@ -15,6 +15,7 @@ use crate::dynamodb::request::Query;
 use crate::generator::{ElementsGenerator, Share, Through};
 use crate::operations::replicas;
 use crate::pages;
+use crate::set_up::retry::Retrier;
 use growler_checker::history::REPLICA_READ;
 
 pub(crate) static SET: Descriptor = Descriptor {
@@ -149,6 +150,12 @@ impl Workload for Sets {
     async fn set_up(&mut self, client: &Client) -> Result<(), SetUpError> {
         self.table.create(client).await?;
         self.through = replicas::choose_reads(client, SET.name, &self.table).await?;
+
+        // Without Query, no set could ever be read.
+        let partition = self.table.partition("query-probe");
+        let values = [(":pk", Text(&partition))];
+        let query = Query::partition(self.table.name(), Pairs(&values), PAGE);
+        Retrier::new(client, SET.name).ask(&Query { consistent_read: false, ..query }).await?;
         Ok(())
     }
 

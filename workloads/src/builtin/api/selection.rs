@@ -80,7 +80,8 @@ impl Selection {
 
     pub(super) fn manifest(&self) -> Manifest {
         let mut manifest = Manifest { sweep_size: sweep::cases().len(), ..Manifest::default() };
-        if self.plan.extent == Extent::Whole {
+        // An update that a cap cut short would limit every later gate to an arbitrary part of the cases.
+        if self.plan.extent == Extent::Whole || (self.plan.extent == Extent::Capped && self.plan.is_update) {
             manifest.due = self.cases(0).len();
         }
 
