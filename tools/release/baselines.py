@@ -14,7 +14,7 @@ from store_data import running
 BUGS = ["--bug=update-reads-own-writes", "--bug=parentheses-ignored"]
 # A short run by itself reaches no case that shows them.
 FAILING_CASES = "--case connective/or-in-and/*/put/expression"
-LIMITS = f"--time 5m --timeout 30s {FLOORS}"
+LIMITS = f"--timeout 30s {FLOORS}"
 UPDATE = "--baseline baseline.json --baseline-update"
 
 
@@ -27,7 +27,7 @@ def record_crash(binary: Path, out: Path, port: int) -> None:
     with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL) as relay:
         try:
             assert relay.stdout
-            test = f"test --endpoint http://127.0.0.1:{int(relay.stdout.readline())} --workload api --time 10s --recovery 1s {FLOORS}"
+            test = f"test --endpoint http://127.0.0.1:{int(relay.stdout.readline())} --workload api --recovery 1s {FLOORS}"
             expect(4, binary, out, f"{test} --baseline crashes.json --baseline-update")
         finally:
             relay.kill()
@@ -66,8 +66,8 @@ def record_baselines(binary: Path, out: Path) -> None:
         target = f"--endpoint http://127.0.0.1:{store.port} {LIMITS} --max-requests 1200"
         expect(0, binary, out, f"test {target} --workload api {FAILING_CASES} {UPDATE}")
         add_note(out / "baseline.json")
-        expect(0, binary, out, f"test {target} --workload scan {UPDATE}")
-        expect(1, binary, out, f"audit {target} --only api {FAILING_CASES}")
+        expect(0, binary, out, f"test {target} --time 5m --workload scan {UPDATE}")
+        expect(1, binary, out, f"audit {target} --time 5m --only api {FAILING_CASES}")
         keep_latest(out, out / "audit")
 
     shutil.copy(TESTS / "runs/applications/programs.py", out)
@@ -75,7 +75,7 @@ def record_baselines(binary: Path, out: Path) -> None:
     junit = record_suite(binary, out)
 
     # With one client, both runs find the same anomalies.
-    test = f"test --workload cas-register --bug condition-ignored --nodes 1 --faults none --concurrency 1 {LIMITS} --max-requests 200"
+    test = f"test --workload cas-register --bug condition-ignored --nodes 1 --faults none --concurrency 1 --time 5m {LIMITS} --max-requests 200"
     expect(0, binary, out, f"{test} {UPDATE}")
     expect(0, binary, out, f"{test} --baseline baseline.json")
     keep_latest(out, out / "run")

@@ -54,8 +54,8 @@ CRASH_POINTS = {"scenarios": [{"name": "before-sync", "repeat": 3, "steps": [{"i
 
 # By name, the cluster file, the plan, the options, and the anomaly that the run must find.
 CLUSTER_RUNS = {
-    "external-leader-only": (LEADER_ONLY, CUSTOM_FAULT, "--keys 4 --time 3s", None),
-    "external-one-endpoint+stale": (ONE_ENDPOINT, CUSTOM_FAULT, "--keys 4 --time 2s --promise eventual", "diverged"),
+    "external-leader-only": (LEADER_ONLY, CUSTOM_FAULT, "--keys 4 --workload register --time 3s", None),
+    "external-one-endpoint+stale": (ONE_ENDPOINT, CUSTOM_FAULT, "--keys 4 --workload register --time 2s --promise eventual", "diverged"),
     "external-crash-points+early-ack": (EARLY_ACK, CRASH_POINTS, "--keys 4 --workload set --recovery 60s", "lost-element"),
     "external-supervised": (SUPERVISED, CUSTOM_FAULT, "--keys 4 --workload set --time 4s --recovery 60s", None),
 }
@@ -98,6 +98,6 @@ def record_eventual_run(binary: Path, out: Path) -> None:
     """Record a loss that only the real-time order of writes proves: the client drops some overwrites, and returns no versions."""
     with tempfile.TemporaryDirectory() as work, socket.create_server(("127.0.0.1", 0)) as listener:
         endpoint = f"files://127.0.0.1:{listener.getsockname()[1]}"
-        options = f"--endpoint {endpoint} --faults none --keys 16 --key-popularity uniform --time 6s --promise eventual --ordered-writes"
+        options = f"--endpoint {endpoint} --workload register --faults none --keys 16 --key-popularity uniform --time 6s --promise eventual --ordered-writes"
         client = ["--client", "python3 file_client.py . lie"]
         record(binary, Path(work), out / "external-eventual+lie", "lost-write", options, *client)

@@ -13,6 +13,7 @@ use growler_results::files::baseline_file::BaselineFile;
 use growler_results::files::run::RunError;
 use growler_results::files::test_file::command_line;
 use growler_results::judge::single_case;
+use growler_results::verdict::Omission;
 use growler_results::{Results, TestFile, Verdict};
 use growler_workloads::builtin::api::is_hazard;
 
@@ -45,7 +46,7 @@ pub(crate) fn update(
         renew_despite_hazards(record, &results.observed);
         skip_remaining_hazards(record, &results.observed, &sweep);
         file.workloads
-            .retain(|name, _| !test.omitted_workloads.get(name).is_some_and(|one| one.is_in_baseline));
+            .retain(|name, _| !test.omitted_workloads.get(name).is_some_and(Omission::is_regression));
     })?;
     gate.written = true;
     Ok(())

@@ -73,7 +73,11 @@ fn recorded_cases_outlast_the_time_and_every_report_names_the_new_one() {
     let store = defective_store();
     let test = format!("test --endpoint {} --workload api --baseline b.json {SEED} {FLOORS}", store.url());
 
-    let updated = exits_with(0, here, &format!("{test} --time 5m --max-requests 1200 --baseline-update"));
+    let cut_short = exits_with(3, here, &format!("{test} --max-requests 1200 --baseline-update"));
+    assert!(cut_short.contains("the run ended before it reached") && !file.exists(), "{cut_short}");
+
+    let update = format!("{test} --case connective/or-in-and/* --baseline-update");
+    let updated = exits_with(0, here, &update);
     assert!(updated.contains(" added, ") && !updated.contains("added: "), "{updated}");
     assert!(report(here, "summary.md").contains("added: "));
     let mut stored = json(&file);
@@ -85,7 +89,7 @@ fn recorded_cases_outlast_the_time_and_every_report_names_the_new_one() {
         unchanged.contains("b.json: nothing new") && unchanged.contains("the baseline lacks"),
         "{unchanged}"
     );
-    exits_with(2, here, &format!("{test} --max-requests 100 --baseline-update"));
+    exits_with(2, here, &format!("{update} --max-requests 100"));
     assert_eq!(json(&file), stored);
     let capped: Value = serde_json::from_str(&report(here, "results.json")).unwrap();
     let undecided = capped["baseline"]["undecided"][0].as_str().unwrap();
@@ -240,9 +244,8 @@ fn a_lost_server_leaves_suspects_which_the_next_update_runs_alone() {
     let reserved = reserve_address().port().to_string();
     let (mut relay, port) = start_relay(include_str!("../support/crashing_relay.py"), &store, &[&reserved]);
 
-    let test = format!(
-        "test --endpoint http://127.0.0.1:{port} --workload api --time 5m --max-requests 1200 {SEED} {FLOORS}"
-    );
+    let test =
+        format!("test --endpoint http://127.0.0.1:{port} --workload api --max-requests 1200 {SEED} {FLOORS}");
     let printed = exits_with(4, here, &format!("{test} --baseline b.json --baseline-update"));
     relay.wait().unwrap();
 
@@ -258,7 +261,7 @@ fn a_lost_server_leaves_suspects_which_the_next_update_runs_alone() {
     assert!(appends.any(is_suspect), "{:?}", first.suspects);
     assert!(first.recorded.is_empty() && first.skip.is_empty());
 
-    let test = format!("test --endpoint {} --workload api --time 1s {FLOORS}", store.url());
+    let test = format!("test --endpoint {} --workload api {FLOORS}", store.url());
     exits_with(0, here, &format!("{test} --baseline b.json --baseline-update"));
 
     let second = api_record(&here.join("b.json"));

@@ -111,7 +111,9 @@ fn an_audit_and_a_watch_print_their_policy_and_no_value_that_was_not_given() {
 #[test]
 #[ignore = "long"]
 fn a_rate_too_low_for_contention_needs_none() {
-    for command in ["test --workload item --rate 50", "test --rate 20 --allow-remote", "audit"] {
+    for command in
+        ["test --workload item --rate 50", "test --workload register --rate 20 --allow-remote", "audit"]
+    {
         assert_eq!(advice(command).0, "", "{command}");
     }
 }

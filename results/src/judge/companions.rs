@@ -47,19 +47,24 @@ pub(super) fn reasons(
     all.filter(|(own, _)| is_wanted(own.verdict) && !is_shared(own)).map(|(_, reason)| reason).collect()
 }
 
-/// A reason for each workload that the baseline has and that could not be set up, unless the baseline is being updated.
+/// A reason for each workload that the baseline has and that could not be set up. An update accepts that one is no longer offered.
 pub(super) fn lost_workloads(run: &RecordedRun) -> impl Iterator<Item = Reason> {
     let is_update = run.test.baseline.as_ref().is_some_and(|gate| gate.update);
     let omitted = run.test.omitted_workloads.iter();
-    omitted.filter(move |(_, omission)| omission.is_in_baseline && !is_update).map(|(name, omission)| {
-        let (verdict, what) = match omission.limitation {
-            Limitation::NotOffered => (Verdict::Violation, format!("new: {name} is no longer offered")),
-            Limitation::Untestable => {
-                (Verdict::Vacuous, format!("{name} is in the baseline, but did not run"))
+    omitted
+        .filter(move |(_, omission)| omission.is_in_baseline && !(is_update && omission.is_regression()))
+        .map(|(name, omission)| {
+            let (verdict, what) = match omission.limitation {
+                Limitation::NotOffered => (Verdict::Violation, format!("new: {name} is no longer offered")),
+                Limitation::Untestable => {
+                    (Verdict::Vacuous, format!("{name} is in the baseline, but did not run"))
+                }
+            };
+            Reason {
+                workload: Some(name.clone()),
+                ..Reason::new(verdict, format!("{what}: {}", omission.why))
             }
-        };
-        Reason { workload: Some(name.clone()), ..Reason::new(verdict, format!("{what}: {}", omission.why)) }
-    })
+        })
 }
 
 /// Extends the lead's results, whose reasons already cover the companions, with the rest.

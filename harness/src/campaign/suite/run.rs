@@ -293,6 +293,7 @@ impl Runner {
             }
             let file = self.folder.measured().join(format!("{}-{promise}.json", job.stem));
             self.reports.borrow_mut().write_text(&file, &outcome.document.to_string());
+            let results = results.of_lead();
             // Checks that found nothing in too little evidence do not show that the promise held.
             let is_inconclusive = matches!(results.verdict, Verdict::Vacuous | Verdict::Unknown);
             let mut measured = Measured {

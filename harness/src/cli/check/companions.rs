@@ -61,6 +61,7 @@ impl CheckCommand {
             allow: [self.allow.as_slice(), &self.expect].concat(),
             expect: Vec::new(),
             slo: Vec::new(),
+            all_reads: false,
             html: None,
             bounds: Bounds { max_staleness: None, ..self.bounds },
             ..self.clone()
@@ -75,6 +76,7 @@ impl CheckCommand {
             (self.promise.is_some(), "--promise"),
             (self.initial.is_some(), "--initial"),
             (!self.expect.is_empty(), "--expect"),
+            (self.all_reads, "--all-reads"),
             (max_staleness.is_some(), "--max-staleness"),
         ];
         options.into_iter().find_map(|(is_given, option)| is_given.then_some(option))

@@ -3,10 +3,19 @@
 use super::Service;
 use crate::support::{growler, latest, stdout};
 
+/// Asserts that an update passes. One of `api` runs its cases to the end, so it gets only a few.
+fn update(service: &Service, gate: &str) {
+    let mut update = service.test_run(&format!("{gate} --baseline-update"));
+    if gate.starts_with("--workload api ") {
+        update = update.without("--time").options("--case connective/or-in-and/*/put/*");
+    }
+    service.assert_ended(&update.output(), 0);
+}
+
 /// Records a baseline on a healthy server, and returns the options of the gate.
 fn recorded_gate(healthy: &Service, test: &str) -> String {
     let gate = format!("{test} --baseline {}", healthy.out.path().join("b.json").display());
-    healthy.assert_ended(&healthy.test(&format!("{gate} --baseline-update")), 0);
+    update(healthy, &gate);
     gate
 }
 
@@ -24,7 +33,7 @@ fn assert_loss_fails_the_gate(test: &str, breaks: &str, feature: &str) {
     let recheck = growler(&["check", run.to_str().unwrap()]).output().unwrap();
     reduced.assert_ended(&recheck, 1);
 
-    reduced.assert_ended(&reduced.test(&format!("{gate} --baseline-update")), 0);
+    update(&reduced, &gate);
     reduced.assert_ended(&reduced.test(&gate), 0);
 }
 

@@ -48,6 +48,14 @@ pub struct Omission {
     pub is_in_baseline: bool,
 }
 
+impl Omission {
+    /// Whether the system offered the workload when the baseline was recorded, and now does not.
+    #[must_use]
+    pub fn is_regression(&self) -> bool {
+        self.is_in_baseline && self.limitation == Limitation::NotOffered
+    }
+}
+
 impl Companion {
     /// Its reasons as those of the whole run.
     pub(crate) fn reasons(&self) -> impl Iterator<Item = (&Reason, Reason)> {
@@ -121,7 +129,8 @@ impl Results {
         let (verdict, also) = Verdict::with_outranked(&reasons);
         let of_others = Vec::from_iter(self.companions.iter().flat_map(|companion| companion.notes(&[])));
         let notes = Vec::from_iter(self.notes.iter().filter(|note| !of_others.contains(note)).cloned());
-        Self { verdict, also, reasons, notes, companions: Vec::new(), ..self.clone() }
+        let valid = self.checks.values().map(|check| check.valid).max().unwrap_or(self.valid);
+        Self { verdict, also, reasons, notes, valid, companions: Vec::new(), ..self.clone() }
     }
 }
 

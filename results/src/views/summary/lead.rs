@@ -7,7 +7,7 @@ use crate::analysis::meaning::{is_of_the_promise, is_sequential};
 use crate::baseline::Changes;
 use crate::files::contents::Contents;
 use crate::text::words::{grouped, join_and};
-use crate::verdict::{Companion, Results, Verdict};
+use crate::verdict::{Companion, Omission, Results, Verdict};
 
 /// What the verdict means here, in one sentence.
 pub(super) fn of(contents: &Contents<'_>) -> String {
@@ -65,7 +65,7 @@ fn culprit(results: &Results) -> Option<&Companion> {
 }
 
 fn lacks_workload(contents: &Contents<'_>) -> bool {
-    contents.test.iter().flat_map(|test| test.omitted_workloads.values()).any(|one| one.is_in_baseline)
+    contents.test.iter().flat_map(|test| test.omitted_workloads.values()).any(Omission::is_regression)
 }
 
 fn passed(contents: &Contents<'_>, promised: &str) -> String {
