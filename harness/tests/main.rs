@@ -3,6 +3,7 @@
 
 mod blindness;
 mod builds;
+mod clues;
 mod interruption;
 mod library;
 mod mistakes;

@@ -118,11 +118,26 @@ fn a_finding_is_dated_by_its_moment_and_not_by_its_oldest_operation() {
 }
 
 #[test]
+fn a_late_poll_shows_no_second_leader() {
+    let (_out, run) = stale_read();
+    let claim = |node| json!({"partition": "p0", "node": node});
+    for (confirmed, expected) in [(5_599, "changed from n3 to n1"), (5_601, "n1 and n3 both claimed")] {
+        let lines = [
+            json!({"time": 0, "leaders": [claim("n3")]}),
+            json!({"time": 5_600 * MS, "leaders": [claim("n1"), claim("n3")], "confirmed": 5_350 * MS}),
+            json!({"time": 6_500 * MS, "leaders": [claim("n1")], "confirmed": confirmed * MS}),
+        ];
+        fs::write(run.path().join("leaders.jsonl"), lines.map(|line| line.to_string()).join("\n")).unwrap();
+        assert_in_order(&page(&run), &[expected]);
+    }
+}
+
+#[test]
 fn overlapping_claims_differ_from_a_change_of_leader() {
     let (_out, run) = stale_read();
     let (old, new) = (("p0", "n3"), ("p0", "n1"));
     leaders(&run, &[(0, &[old]), (5_000, &[old, new]), (6_000, &[new])]);
-    assert_in_order(&cause(&run), &["n1 and n3 both claimed to lead p0 from 5.000 s to 6.000 s"]);
+    assert_in_order(&cause(&run), &["n1 and n3 both claimed to lead p0 from 5.000 s to 5.750 s"]);
     assert_in_order(
         &page(&run),
         &["During partition n1 and kill n2; n1 and n3 both claimed to lead p0; n1 was first seen"],
@@ -304,6 +319,15 @@ fn a_crash_shows_its_panic_above_a_long_stack_trace() {
     assert_in_order(&page(&run), &["1.50 s after kill n2 ended.", "n2 logged <code>panic: bad page"]);
     fs::remove_file(run.node("n2").unwrap().join("node.times")).unwrap();
     assert_in_order(&cause(&run), &["may be later than the crash", "restarted"]);
+}
+
+#[test]
+fn a_crash_is_quoted_by_its_error_and_not_by_its_frames() {
+    let crash = Crash { node: "n2".to_owned(), at_ns: 9_500 * MS, reason: "exit status 1".to_owned() };
+    let (_out, run) = ended(RunEnd { crashed: vec![crash], ..RunEnd::default() });
+    let frames = "\tat toy.Store.open(Store.java:11)\n".repeat(9) + "\t... 4 more\n";
+    log(&run, "n2", [(9_400, "java.io.IOException: term file is empty\n"), (9_400, &frames)]);
+    assert_in_order(&page(&run), &["n2 logged <code>java.io.IOException: term file is empty"]);
 }
 
 #[test]

@@ -33,9 +33,9 @@ anomalies! {
         parent: Some(NONLINEARIZABLE), severity: Corrupt, cause: General(LostWrites), outdated: true,
         script: Replay, expected: Some(expected::SERIAL_WRITES);
     STALE_IMAGE = "stale-image",
-        about: "a write returned an outdated old image: an unconditional write or a failed condition reported a \
-            value or absence that was already overwritten, so either the image was not read atomically with the \
-            write, or the intervening write was lost",
+        about: "a write was lost, or the next one returned an outdated old image: an unconditional write or a failed \
+            condition reported a value or absence that was already overwritten, so either the intervening write was \
+            lost, or the image was not read atomically with the write",
         parent: Some(LOST_UPDATE), severity: Inconsistent, cause: General(StaleImages), outdated: true,
         script: Replay, expected: Some(expected::CURRENT_IMAGES);
     PHANTOM_VALUE = "phantom-value",
@@ -58,7 +58,7 @@ anomalies! {
         parent: None, severity: Inconsistent, cause: Certain(Other), outdated: false,
         script: Permitted, expected: None;
     RESURRECTED = "resurrected",
-        about: "a deleted item or removed element reappeared permanently: after the delete it was never absent \
+        about: "a deleted item or removed element is permanently present: after the delete it was never absent \
             again, and its value was observed by at least two operations or replaced by a later write; or a response \
             whose version includes the delete returned the deleted value",
         parent: Some(NONLINEARIZABLE), severity: Corrupt, cause: General(LostWrites), outdated: true,

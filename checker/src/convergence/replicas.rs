@@ -69,7 +69,7 @@ use super::session_view::observed_writes::ObservedWrites;
 use super::write_order::chains::SessionOrder;
 use super::write_order::settled::{Deployment, Superseded, superseded};
 use super::write_order::{is_unordered, is_written_once, report_unproved};
-use crate::anomaly::{DIVERGED, LOST_AGAINST_LWW, LOST_ELEMENT, LOST_WRITE, SIBLING_LOST};
+use crate::anomaly::{DIVERGED, LOST_AGAINST_LWW, LOST_ELEMENT, LOST_WRITE, RESURRECTED, SIBLING_LOST};
 use crate::finding::facts::eventual::{EventualFacts, SetState};
 use crate::history::version_index::{Action, OpId, Rules, VersionIndex, covers};
 use crate::history::{History, Outcome, elements};
@@ -320,13 +320,21 @@ impl Audit<'_, '_> {
     }
 
     /// The anomaly name for the lost `write`. It is `lost-write` if this check runs alone. Otherwise it is the name that another
-    /// check gives the same loss, if one applies: `lost-element`, `lost-against-lww` or `sibling-lost`. `is_element` is true if
+    /// check gives the same loss, if one applies: `lost-element`, `lost-against-lww`, `sibling-lost` or `resurrected`. `is_element` is true if
     /// the write added an element that no final read has and nobody removed.
-    fn name_of_loss(&self, end: &End, write: OpId, is_element: bool) -> &'static str {
+    fn name_of_loss(&self, key_ops: &[OpId], end: &End, write: OpId, is_element: bool) -> &'static str {
         let (index, lww) = (self.index, self.rules.lww);
         let stamp = index.entry_at(write).stamp;
         let knows = |&read: &OpId| {
             index.clock(read).zip(index.own_dot(write)).is_some_and(|(clock, dot)| covers(clock, dot))
+        };
+        let has_value = !Contents::of(index, end.last()).value.is_null();
+        let deletes_it = |&other: &OpId| {
+            let entry = index.entry_at(other);
+            entry.act == Action::Delete
+                && entry.is_ok()
+                && index.entry_at(write).end < entry.call
+                && entry.end < end.since
         };
         match self.peers {
             Peers::None => LOST_WRITE,
@@ -336,6 +344,7 @@ impl Audit<'_, '_> {
             }
             _ if !lww && end.answers.iter().any(knows) => SIBLING_LOST,
             _ if is_element => LOST_ELEMENT,
+            _ if has_value && key_ops.iter().any(deletes_it) => RESURRECTED,
             _ => LOST_WRITE,
         }
     }
@@ -357,7 +366,7 @@ impl Audit<'_, '_> {
         is_element: bool,
         settled: Option<Superseded>,
     ) {
-        let (index, name) = (self.index, self.name_of_loss(end, write, is_element));
+        let (index, name) = (self.index, self.name_of_loss(key_ops, end, write, is_element));
         let predecessor = settled.map(|settled| settled.write).or_else(|| self.predecessor(end));
         let further = settled.map(|settled| settled.further_writes(index, key_ops)).unwrap_or_default();
         let settled = settled.map(|settled| settled.settled);

@@ -6,7 +6,9 @@
 use std::collections::BTreeSet;
 use std::hash::{DefaultHasher, Hash, Hasher};
 
+use growler_checker::finding::Finding;
 use growler_checker::history::{Operation, Outcome};
+use growler_checker::verdict::Facet;
 use growler_checker::verdict::collector::KEPT as FINDINGS_KEPT;
 use growler_plan::{FaultEntry, TOLD};
 
@@ -29,11 +31,11 @@ const SAMPLE_SIZE: usize = 10_000;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Trait<'a> {
     Node(&'a str),
-    /// Its node had just recovered from a fault of this kind.
+    /// Its node had just recovered from a fault of this kind, and was not the target of another.
     JustAfter(&'a str),
     /// Its node was the target of an active fault of this kind.
     Targeted(&'a str),
-    /// A fault of this kind was active on other or unknown nodes.
+    /// A fault of this kind was active on any node.
     During(&'a str),
 }
 
@@ -41,7 +43,7 @@ type Traits<'a> = BTreeSet<Trait<'a>>;
 
 /// Says what the wrong responses have in common, such as
 /// `10 of 11 wrong responses were served by n1, just after it resumed, but only 2 % of all responses`.
-/// `None` if they are too few or share nothing significant, or if the history is abridged.
+/// `None` if they are too few or share nothing significant, if some are unknown, or if the history is abridged.
 pub(crate) fn sentence(contents: &Contents<'_>) -> Option<String> {
     // An excerpt is a biased sample, because it has mostly the operations near the findings.
     if contents.abridged.is_some() {
@@ -49,8 +51,14 @@ pub(crate) fn sentence(contents: &Contents<'_>) -> Option<String> {
     }
 
     let faults: Vec<_> = contents.faults().filter(|fault| fault.fault != TOLD).collect();
-    let wrong = wrong_responses(contents).into_iter().filter_map(|index| contents.operation(index));
-    let wrong: Vec<_> = wrong.map(|op| traits_of(op, &faults)).collect();
+    let results = contents.results.as_ref()?;
+    let failing = results.findings.iter().filter(|finding| !results.standing(finding).is_accepted());
+    // A finding cites one of its key's final reads, which need not be the only wrong one, or in the minority.
+    let (of_load, of_final_reads): (Vec<_>, Vec<_>) =
+        failing.partition(|finding| finding.waited_ns.is_none());
+    let (indexes, subject) = wrong_responses(contents, &of_load)?;
+    let wrong = indexes.into_iter().map(|index| Some(traits_of(contents.operation(index)?, &faults)));
+    let wrong = wrong.collect::<Option<Vec<_>>>()?;
     if wrong.len() < FINDINGS_MIN {
         return None;
     }
@@ -58,16 +66,8 @@ pub(crate) fn sentence(contents: &Contents<'_>) -> Option<String> {
     let sample = contents.operations.iter().filter(|op| op.outcome() == Outcome::Ok);
     let sample = sample.filter(|op| is_sampled(op.index, contents.operations.len()));
     let usual: Vec<_> = sample.map(|op| traits_of(op, &faults)).collect();
-    let sentence = describe(&wrong, &usual)?;
-
-    let is_partial =
-        contents.results.iter().flat_map(|results| results.totals()).any(|(_, total)| total > FINDINGS_KEPT);
-    let caveat = if is_partial {
-        format!(" (only the first {} findings of a kind count)", count(FINDINGS_KEPT))
-    } else {
-        String::new()
-    };
-    Some(sentence + &caveat)
+    let sentence = describe(&wrong, subject, &usual, contents.operations.len() > SAMPLE_SIZE)?;
+    Some(sentence + if of_final_reads.is_empty() { "" } else { " (without the final reads)" })
 }
 
 /// Whether the operation with this index is in a sample of about `SAMPLE_SIZE` out of `total` operations. A hash decides, because
@@ -78,20 +78,36 @@ fn is_sampled(index: u64, total: usize) -> bool {
     hasher.finish().is_multiple_of(total.div_ceil(SAMPLE_SIZE) as u64)
 }
 
-/// The history indexes of the operations with a wrong response, for each finding that fails the run. It includes the findings
-/// that the results count but do not list in full.
-fn wrong_responses(contents: &Contents<'_>) -> BTreeSet<u64> {
-    let Some(results) = &contents.results else { return BTreeSet::new() };
-
-    let mut indexes = BTreeSet::new();
-    for finding in &results.findings {
-        // A finding cites one of its key's final reads, which need not be the only wrong one, or in the minority.
-        if finding.waited_ns.is_none() && !results.standing(finding).is_accepted() {
-            let details = contents.details(finding, false);
-            indexes.extend(details.wrong.into_iter().chain(details.unlisted));
+/// The history indexes of the wrong responses of these findings, and the words for them. `None` if some are only counted.
+///
+/// Of a finding that is not listed, one response is known. That may stand for it only if no listed finding has several.
+fn wrong_responses(contents: &Contents<'_>, findings: &[&Finding]) -> Option<(BTreeSet<u64>, &'static str)> {
+    let (mut indexes, mut unlisted) = (BTreeSet::new(), Vec::new());
+    for finding in findings {
+        let details = contents.details(finding, false);
+        unlisted.extend(details.unlisted);
+        if finding.count <= 1 {
+            indexes.extend(details.wrong);
+            continue;
         }
+        let excluded = finding.anomaly.dropped.iter().filter(|one| one.facet != Facet::Acknowledgements);
+        let all: Vec<u64> = excluded.map(|one| one.op).collect::<Option<_>>()?;
+        indexes.extend(Some(all).filter(|all| all.len() as u64 == finding.count)?);
     }
-    indexes
+
+    let totals = contents.results.as_ref()?.totals();
+    let has_name = |name: &str| findings.iter().any(|finding| finding.name() == name);
+    if totals.iter().any(|(name, total)| has_name(name) && *total > FINDINGS_KEPT) {
+        return None;
+    }
+    if unlisted.is_empty() {
+        return Some((indexes, "wrong responses were served"));
+    }
+    indexes.extend(unlisted);
+    findings
+        .iter()
+        .all(|finding| finding.count <= 1)
+        .then_some((indexes, "findings cite a response that was served"))
 }
 
 fn traits_of<'a>(op: &Operation<'a>, faults: &[&'a FaultEntry]) -> Traits<'a> {
@@ -102,19 +118,23 @@ fn traits_of<'a>(op: &Operation<'a>, faults: &[&'a FaultEntry]) -> Traits<'a> {
         let is_target = fault.targets.iter().any(|target| Some(target.as_str()) == op.node());
 
         if (from..to).contains(&response_ns) {
-            traits.insert(if is_target {
-                Trait::Targeted(&fault.fault)
-            } else {
-                Trait::During(&fault.fault)
-            });
+            traits.insert(Trait::During(&fault.fault));
+            traits.extend(is_target.then_some(Trait::Targeted(&fault.fault)));
         } else if is_target && (to..to.saturating_add(SOON_NS)).contains(&response_ns) {
             traits.insert(Trait::JustAfter(&fault.fault));
         }
     }
-    traits
+    let is_targeted_again =
+        |one: &Trait<'_>| matches!(*one, Trait::JustAfter(kind) if traits.contains(&Trait::Targeted(kind)));
+    traits.iter().copied().filter(|one| !is_targeted_again(one)).collect()
 }
 
-fn describe<'a>(wrong: &[Traits<'a>], usual: &[Traits<'a>]) -> Option<String> {
+fn describe<'a>(
+    wrong: &[Traits<'a>],
+    subject: &str,
+    usual: &[Traits<'a>],
+    is_sample: bool,
+) -> Option<String> {
     let node = most_striking(wrong, usual, true);
     // A node that is always wrong is also wrong after its faults, so the timing is compared with its own responses.
     let of_node = |responses: &[Traits<'a>]| -> Vec<Traits<'a>> {
@@ -133,8 +153,9 @@ fn describe<'a>(wrong: &[Traits<'a>], usual: &[Traits<'a>]) -> Option<String> {
         format!("{} of {all}", count(having as u64))
     };
     let percent = 100.0 * share(&shared, usual);
-    let percent = if percent < 1.0 { "under 1".to_owned() } else { format!("{percent:.0}") };
-    Some(format!("{findings} wrong responses were served {words}, but only {percent} % of all responses"))
+    let about = if is_sample { "about " } else { "" };
+    let percent = if percent < 1.0 { "under 1".to_owned() } else { format!("{about}{percent:.0}") };
+    Some(format!("{findings} {subject} {words}, but only {percent} % of all responses"))
 }
 
 /// The trait that is most overrepresented in the `wrong` responses, compared with the `usual` ones. The candidates are the nodes
@@ -227,7 +248,7 @@ mod tests {
             (responses(&[(50, &[n1])]), &one_node, None),
         ];
         for (wrong, usual, expected) in table {
-            let sentence = describe(&wrong, usual);
+            let sentence = describe(&wrong, "wrong responses were served", usual, false);
             let start = sentence.as_deref().map(|text| &text[..expected.map_or(0, str::len)]);
             assert_eq!(start, expected, "{sentence:?}");
         }

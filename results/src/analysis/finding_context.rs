@@ -410,7 +410,7 @@ pub(crate) struct Leadership<'a> {
     pub(crate) partition: &'a str,
     /// The tenures that overlap the span, ordered by start.
     pub(crate) tenures: Vec<&'a Tenure>,
-    /// The first two tenures that overlap each other.
+    /// The first two tenures that certainly overlap each other.
     pub(crate) overlap: Option<(&'a Tenure, &'a Tenure)>,
     span: (u64, u64),
 }
@@ -428,7 +428,7 @@ impl<'a> Leadership<'a> {
         }
         let of = |(partition, tenures): (&'a str, Vec<&'a Tenure>)| {
             // Until two overlap, each tenure ends before the next, so neighbours are enough.
-            let pair = tenures.windows(2).find(|pair| pair[1].from_ns < pair[0].to_ns);
+            let pair = tenures.windows(2).find(|pair| pair[1].from_ns < pair[0].confirmed_ns);
             Self { partition, overlap: pair.map(|pair| (pair[0], pair[1])), tenures, span }
         };
         let mut all: Vec<_> = by_partition.into_iter().map(of).collect();

@@ -13,6 +13,7 @@ use crate::text::words::{clipped, seconds};
 const FILE: &str = "leaders.jsonl";
 const BYTES_MAX: u64 = 16 << 20;
 const TENURES_MAX: usize = 20_000;
+const POLL_NS: u64 = 250_000_000;
 
 /// A period in which one node claimed to lead one partition. Tenures of one partition may overlap.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -23,12 +24,16 @@ pub(crate) struct Tenure {
     /// Nanoseconds since the run began.
     pub(crate) from_ns: u64,
     pub(crate) to_ns: u64,
+    /// Until when the claim certainly lasted. `to_ns` is when a poll noticed its end.
+    pub(crate) confirmed_ns: u64,
 }
 
 #[derive(Deserialize)]
 struct Line {
     time: u64,
     leaders: BTreeSet<Claim>,
+    /// When the claims that end here were last confirmed. If absent, one usual interval of the polls earlier.
+    confirmed: Option<u64>,
 }
 
 #[derive(Deserialize, PartialEq, Eq, PartialOrd, Ord)]
@@ -60,7 +65,7 @@ fn parse(bytes: &[u8], end_ns: u64, notes: &mut Vec<String>) -> Vec<Tenure> {
     let (mut now, mut malformed, mut first_malformed) = (0, 0, 0);
     for (line, number) in lines.filter(|(line, _)| !line.trim().is_empty()) {
         let line = serde_json::from_str::<Line>(line).ok();
-        let Some(Line { time, leaders }) = line.filter(|line| line.time >= now) else {
+        let Some(Line { time, leaders, confirmed }) = line.filter(|line| line.time >= now) else {
             malformed += 1;
             first_malformed = if malformed == 1 { number } else { first_malformed };
             continue;
@@ -77,19 +82,20 @@ fn parse(bytes: &[u8], end_ns: u64, notes: &mut Vec<String>) -> Vec<Tenure> {
             let continues = leaders.contains(claim);
             if !continues {
                 tenures[*at].to_ns = now;
+                tenures[*at].confirmed_ns = confirmed.unwrap_or(now.saturating_sub(POLL_NS)).min(now);
             }
             continues
         });
         for claim in leaders {
             current.entry(claim).or_insert_with_key(|claim| {
                 let (partition, node) = (clipped(&claim.partition), clipped(&claim.node));
-                tenures.push(Tenure { partition, node, from_ns: now, to_ns: end_ns });
+                tenures.push(Tenure { partition, node, from_ns: now, to_ns: end_ns, confirmed_ns: end_ns });
                 tenures.len() - 1
             });
         }
     }
     if is_cut {
-        current.into_values().for_each(|at| tenures[at].to_ns = now);
+        current.into_values().for_each(|at| (tenures[at].to_ns, tenures[at].confirmed_ns) = (now, now));
         notes.push(format!("{FILE} is too long: leaders after {} are not shown", seconds(now)));
     } else if malformed > 0 {
         notes.push(format!(

@@ -138,8 +138,8 @@ impl Log {
         Ok(lines)
     }
 
-    /// The last `LAST_LINES` non-blank lines that the node logged before it exited at `exit_ns`, redacted and escaped. A stack
-    /// trace may hide the cause, so if none of them is a fatal message, the latest one from shortly before the exit is put in
+    /// The last `LAST_LINES` non-blank lines that the node logged before it exited at `exit_ns`, redacted and escaped. Frames
+    /// of a stack trace are skipped. Other output may hide the cause too, so if none of the lines is a fatal message, the latest one from shortly before the exit is put in
     /// front. Empty if the log cannot be read.
     pub(crate) fn last_lines(&self, exit_ns: u64) -> Vec<String> {
         let times = self.times().ok().filter(|times| times.time_of(0).is_some());
@@ -147,7 +147,7 @@ impl Log {
         let recent = times.map_or(0, |times| times.length_at(exit_ns.saturating_sub(LAST_MOMENTS_NS)));
 
         let mut lines = self.lines(end.saturating_sub(TAIL_BYTES)..end).unwrap_or_default();
-        lines.retain(|line| !line.is_blank());
+        lines.retain(|line| !line.is_blank() && !line.is_frame());
         let (earlier, last) = lines.split_at(lines.len().saturating_sub(LAST_LINES));
         let fatal = earlier.iter().rfind(|line| line.bytes.start >= recent && line.is_fatal());
         let fatal =
@@ -231,6 +231,12 @@ impl Line {
 
     pub(crate) fn is_blank(&self) -> bool {
         self.raw.is_empty()
+    }
+
+    /// Whether it is a frame of a stack trace that follows its error, as those of Java, .NET, Node.js and Ruby do.
+    fn is_frame(&self) -> bool {
+        let text = self.raw.trim_start();
+        text.len() < self.raw.len() && ["at ", "... ", "from "].iter().any(|start| text.starts_with(start))
     }
 
     pub(crate) fn is_fatal(&self) -> bool {

@@ -336,6 +336,11 @@ impl<'h> Scan<'_, 'h> {
         self.observations[at + 1..].iter().take(LOOKAHEAD).any(|later| opposite.most_excess(later) < excess)
     }
 
+    /// Whether a response after observation `at` is outside the bound opposite to `side`, which no lag explains.
+    fn overshoots(&self, at: usize, side: usize) -> bool {
+        self.futures[1 - side].0[self.after(at)].lowest < 0
+    }
+
     /// Whether the next response to reach the sum that observation `at` missed is itself further outside its bound.
     /// That is a jump, which may hide a recovery.
     fn precedes_jump(&self, at: usize, Violation { seen, side, shortfall }: Violation) -> bool {
@@ -384,12 +389,15 @@ impl<'h> Scan<'_, 'h> {
     ) -> Option<Vec<CounterFault>> {
         let Violation { seen, side, shortfall } = violation;
         // A read may lag behind a counter that has also jumped. The jump then shows at a later response.
-        let persistence = if has_lagged && (self.is_overtaken(at, side) || self.precedes_jump(at, violation))
-        {
-            Persistence::Temporary
+        let is_lagging = if has_lagged {
+            self.is_overtaken(at, side) || self.precedes_jump(at, violation)
         } else {
-            self.persistence(at, violation, before[side])
+            self.is_overtaken(at, side)
+                && self.is_old_state(violation, true, jumps)
+                && !self.overshoots(at, side)
         };
+        let persistence =
+            if is_lagging { Persistence::Temporary } else { self.persistence(at, violation, before[side]) };
         if persistence == Persistence::Permanent {
             return None;
         }

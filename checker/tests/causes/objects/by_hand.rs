@@ -45,7 +45,12 @@ fn sentences(evaluation: &Evaluation) -> Vec<String> {
 #[test]
 fn a_counter_fault_explains_only_its_own_amount() {
     let (aborted, twice, lost, stale) = ("aborted-read", "double-apply", "lost-increment", "stale-read");
-    let cases: [(&str, &[Step], &[&str]); 11] = [
+    let cases: [(&str, &[Step], &[&str]); 12] = [
+        (
+            "linearizable",
+            &[Add(1), Add(1), Add(1), Read(0), Add(1), Add(1), Read(4), Final(4)],
+            &[lost, stale],
+        ),
         ("linearizable", &[Failed(10), Read(10), Add(1000), Read(10), Read(1010)], &[aborted, stale]),
         ("linearizable", &[Failed(10), Read(10), Add(1000), Read(10), Read(10)], &[aborted, lost]),
         ("linearizable", &[Failed(10), Read(10), Read(10), Read(0)], &[aborted]),

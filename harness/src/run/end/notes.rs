@@ -25,11 +25,15 @@ impl Ending {
     }
 
     /// Whether the findings may only mean that the cluster keeps its data in memory. It would then lose data, or its tables,
-    /// the first time that all nodes are down.
+    /// the first time that all nodes are down. False if its nodes were seen to write to their disks.
     fn may_have_lost_memory(&self, evaluation: &Evaluation) -> bool {
         let Some(restart_ns) = self.load.first_full_restart_ns else { return false };
         // The note advises limiting faults to a minority of the nodes, which a single node does not have.
         if self.context.spec.target.cluster().is_none_or(|file| file.nodes.len() < 2) {
+            return false;
+        }
+
+        if self.run.test.disruptions.as_ref().is_some_and(|seen| seen.sites_seen > 0) {
             return false;
         }
 
@@ -42,7 +46,7 @@ impl Ending {
             let starts = finding.anomaly.ops.iter().filter_map(start_ns);
             starts.clone().min().zip(starts.max())
         };
-        let is_loss = |finding: &&Finding| finding.names().any(|name| name.starts_with("lost-"));
+        let is_loss = |finding: &&Finding| finding.name().starts_with("lost-");
         let losses = evaluation.findings().filter(is_loss).filter_map(period);
         let has_served_since = operations.iter().any(|op| op.start_ns() > restart_ns && op.is_served());
         let has_stayed_down = !self.run.end.not_recovered.is_empty() && !has_served_since;

@@ -1,5 +1,6 @@
 //! Samples which node claims to lead each partition. The claims go into the node log, and into `leaders.jsonl`, which
-//! gets a line with all of them whenever they change.
+//! gets a line with all of them whenever they change. A poll notices the end of a claim late, so the line also says when the node
+//! that changed was last asked and `confirmed` its former claims.
 //!
 //! Each node has its own task, so a slow node delays no other. Each reports only on itself, so two leaders of one
 //! partition are visible. A dead or paused node claims nothing.
@@ -10,7 +11,7 @@
 //! The *node log* is the run's record of what happened to its nodes. `leads` is a cluster file's probe of whether a node is the
 //! leader.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
@@ -39,7 +40,13 @@ impl LeaderSampler {
     /// Starts a sampling task for each probe. `leaders.jsonl` goes into `directory`. Without probes, no file is written.
     pub(crate) fn start(probes: Vec<LeaderProbe>, directory: &Path, log: NodeLog, clock: RunClock) -> Self {
         let file = LineFile::new(directory.join("leaders.jsonl"));
-        let record = Arc::new(Mutex::new(Record { file, log, clock, claims: BTreeSet::new() }));
+        let record = Arc::new(Mutex::new(Record {
+            file,
+            log,
+            clock,
+            claims: BTreeSet::new(),
+            asked_ns: BTreeMap::new(),
+        }));
         let tasks = probes.into_iter().map(|probe| sample(probe, Arc::clone(&record))).collect();
         Self { tasks, record }
     }
@@ -57,10 +64,13 @@ struct Record {
     clock: RunClock,
     /// Partitions, and the nodes that claim them.
     claims: BTreeSet<(String, String)>,
+    /// When the probe that gave each node's claims was sent.
+    asked_ns: BTreeMap<String, u64>,
 }
 
 impl Record {
-    fn set(&mut self, node: &str, partitions: Vec<String>) {
+    fn set(&mut self, node: &str, partitions: Vec<String>, asked_ns: u64) {
+        let confirmed = self.asked_ns.insert(node.to_owned(), asked_ns).unwrap_or(0);
         let others = self.claims.iter().filter(|(_, other)| other != node).cloned();
         let claims =
             others.chain(partitions.iter().map(|partition| (partition.clone(), node.to_owned()))).collect();
@@ -71,7 +81,8 @@ impl Record {
             let leaders =
                 self.claims.iter().map(|(partition, node)| json!({ "partition": partition, "node": node }));
             let leaders: serde_json::Value = leaders.collect();
-            self.file.append(&format!(r#"{{"time":{},"leaders":{leaders}}}"#, self.clock.now_ns()));
+            let time = self.clock.now_ns();
+            self.file.append(&format!(r#"{{"time":{time},"leaders":{leaders},"confirmed":{confirmed}}}"#));
         }
     }
 }
@@ -83,7 +94,7 @@ async fn sample(probe: LeaderProbe, record: Arc<Mutex<Record>>) {
             () = until(|| probe.is_down()) => {}
             () = poll(&probe, &record) => {}
         }
-        record.lock().set(&probe.node, Vec::new());
+        record.lock().set(&probe.node, Vec::new(), 0);
         // Connections to a paused node would only pile up.
         until(|| !probe.is_down()).await;
         tokio::time::sleep(probe.interval).await;
@@ -101,10 +112,11 @@ async fn until(holds: impl Fn() -> bool) {
 async fn poll(probe: &LeaderProbe, record: &Mutex<Record>) {
     let mut misses = 0;
     loop {
+        let asked_ns = record.lock().clock.now_ns();
         let claims: Claims = (probe.ask)().await;
         misses = if claims.is_some() { 0 } else { MISSES_MAX.min(misses + 1) };
         if claims.is_some() || misses == MISSES_MAX {
-            record.lock().set(&probe.node, claims.unwrap_or_default());
+            record.lock().set(&probe.node, claims.unwrap_or_default(), asked_ns);
         }
         tokio::time::sleep(probe.interval).await;
     }

@@ -83,8 +83,11 @@ pub(super) fn cause(contents: &Contents<'_>, situation: &Situation<'_>) -> Cause
 fn leader(leadership: &Leadership<'_>) -> Leader {
     let mut summary = leadership.summary();
     if let Some((first, second)) = leadership.overlap {
-        summary +=
-            &format!(" from {} to {}", seconds(second.from_ns), seconds(first.to_ns.min(second.to_ns)));
+        summary += &format!(
+            " from {} to {}",
+            seconds(second.from_ns),
+            seconds(first.confirmed_ns.min(second.confirmed_ns).max(second.from_ns))
+        );
     }
     let tenures = leadership.tenures.iter().map(|tenure| {
         format!("{} from {} to {}", visible(&tenure.node), seconds(tenure.from_ns), seconds(tenure.to_ns))
