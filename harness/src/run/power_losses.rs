@@ -22,7 +22,7 @@ pub(super) fn note(plan: &Plan) -> Option<Note> {
     Some(Note::new(
         NoteKind::NotReached,
         format!(
-            "{subject} discarded nothing, and so tested no more than a kill; that is expected if the nodes sync every write"
+            "{subject} discarded nothing, and so tested no more than a kill; that is expected if the nodes sync every write, or write no files"
         ),
     ))
 }

@@ -24,7 +24,7 @@ pub(crate) struct ReproCommand {
     #[arg(value_name = "RUN")]
     run: PathBuf,
 
-    /// The finding's number in the run's report [default: the most severe of any workload; of an audit or a suite, each distinct finding]
+    /// The finding's number in the run's report. For a further workload, give its directory as RUN [default: the most severe of any workload; of an audit or a suite, each distinct finding]
     #[arg(long, value_name = "N")]
     finding: Option<usize>,
 

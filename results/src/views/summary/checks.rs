@@ -120,7 +120,9 @@ pub(super) fn failures(results: &Results) -> Option<Fact> {
     let lines = failure_lines(&results.failures).into_iter();
     let parts: Vec<_> = lines.map(|(whose, why)| format!("{whose}: {why}")).collect();
     let total = results.stats.fail + results.stats.info;
-    (!parts.is_empty()).then(|| Fact { parts, ..Fact::new("not ok", total.to_string()) })
+    let text =
+        results.workload.as_ref().map_or_else(|| total.to_string(), |lead| format!("{total} in {lead}"));
+    (!parts.is_empty()).then(|| Fact { parts, ..Fact::new("not ok", text) })
 }
 
 pub(super) fn contention(results: &Results) -> Option<Fact> {
