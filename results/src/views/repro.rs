@@ -43,12 +43,30 @@ pub enum ReproError {
     /// There is nothing to reproduce.
     #[error("the run has no findings")]
     NoFindings,
+    /// The baseline accepts every finding.
+    #[error("the run has no new findings; --include-known also covers those that its baseline accepts")]
+    NothingNew,
     /// The number is out of range.
     #[error("there is no finding {0}: the run's findings are numbered 1 to {1}")]
     NoSuchFinding(usize, usize),
     /// Growler did not send the requests.
     #[error("the run used an external client, so growler has no requests to repeat; see the run's report")]
     ExternalClient,
+}
+
+/// Which findings get a bug report.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Scope {
+    /// Those that no baseline accepts.
+    New,
+    /// Also those that a baseline accepts.
+    All,
+}
+
+impl Scope {
+    fn covers(self, finding: &Finding) -> bool {
+        self == Self::All || !finding.passes_baseline()
+    }
 }
 
 /// The bug report and script of one finding.
@@ -81,10 +99,11 @@ impl Repro {
     /// Builds those of the most severe finding of all workloads of `run`. Also returns the directory of that workload.
     ///
     /// # Errors
-    /// When the run's files cannot be read, or it has no finding.
-    pub fn of_first(run: &RunFolder) -> Result<(Self, RunFolder), ReproError> {
+    /// When the run's files cannot be read, or it has no finding in `scope`.
+    pub fn of_first(run: &RunFolder, scope: Scope) -> Result<(Self, RunFolder), ReproError> {
         let results = results_of(run)?;
         let folder = match results.all_findings().first() {
+            Some((_, finding)) if !scope.covers(finding) => return Err(ReproError::NothingNew),
             Some((Some(companion), _)) => run.of_companion(&companion.workload)?,
             _ => run.clone(),
         };

@@ -12,8 +12,8 @@ use growler_results::files::directory::ResultDirectory;
 use growler_results::files::run::RunFolder;
 use growler_results::files::suite::{SuiteFile, SuiteFolder};
 use growler_results::verdict::Verdict;
-use growler_results::views::repro::Repro;
 use growler_results::views::repro::suite::SuiteRepro;
+use growler_results::views::repro::{Repro, Scope};
 
 use crate::error::{Blame, CommandError};
 
@@ -27,6 +27,10 @@ pub(crate) struct ReproCommand {
     /// The finding's number in the run's report. For a further workload, give its directory as RUN [default: the most severe of any workload; of an audit or a suite, each distinct finding]
     #[arg(long, value_name = "N")]
     finding: Option<usize>,
+
+    /// Also cover the findings that the baseline accepts [default: only new ones]
+    #[arg(long, conflicts_with = "finding")]
+    include_known: bool,
 
     /// Where to write finding-N.md and finding-N.py [default: RUN/repro]
     #[arg(long, value_name = "DIR")]
@@ -43,7 +47,7 @@ impl ReproCommand {
         let folder = RunFolder::open(&self.run).usage()?;
         let found = match self.finding {
             Some(number) => Repro::of(&folder, number).map(|repro| (repro, folder)),
-            None => Repro::of_first(&folder),
+            None => Repro::of_first(&folder, self.scope()),
         };
         let (repro, folder) = found.usage()?;
         let report = write(&repro, &self.out.unwrap_or_else(|| folder.path().join("repro")))?;
@@ -65,6 +69,10 @@ impl ReproCommand {
         Ok(Verdict::Pass)
     }
 
+    fn scope(&self) -> Scope {
+        if self.include_known { Scope::All } else { Scope::New }
+    }
+
     fn run_on_suite(&self, folder: &SuiteFolder, suite: &SuiteFile) -> Result<Verdict, CommandError> {
         let path = folder.path().display();
         if self.finding.is_some() {
@@ -73,7 +81,8 @@ impl ReproCommand {
         }
         let directory = self.out.clone().unwrap_or_else(|| folder.path().join("repro"));
         let (mut lines, mut reports, mut scripts) = (Vec::new(), 0, 0);
-        for SuiteRepro { name, repro } in SuiteRepro::all(folder, suite) {
+        let (all, has_known) = SuiteRepro::all(folder, suite, self.scope());
+        for SuiteRepro { name, repro } in all {
             let repro = match repro {
                 Ok(repro) => repro,
                 Err(error) => {
@@ -92,6 +101,11 @@ impl ReproCommand {
                 Err(reason) => format!(" (no script: {reason})"),
             };
             lines.push(format!("{name}/finding-{}: {}{remark}", repro.number, repro.title));
+        }
+        if has_known {
+            lines.push(
+                "the findings that the baseline accepts are left out; --include-known adds them".to_owned(),
+            );
         }
         if reports == 0 {
             let reasons: String = lines.iter().map(|line| format!("; {line}")).collect();

@@ -42,10 +42,10 @@ fn shrink(contents: &Contents<'_>, first: Option<&Diagnostic>, folder: &str) -> 
 
 /// Suggests `growler repro` for the first finding. That needs requests recorded by growler's own client, so for an
 /// external client, or a finding about the run itself, this suggests repeating the test. `None` if there is no finding,
-/// or the first is allowed.
+/// or the first is allowed or passes the baseline.
 fn bug_report(test: &TestFile, results: &Results, folder: &str) -> Option<Command> {
     let (_, first) = results.all_findings().into_iter().next()?;
-    if results.allowed.iter().any(|name| name == first.name()) {
+    if first.passes_baseline() || results.allowed.iter().any(|name| name == first.name()) {
         return None;
     }
     if test.has_external_client() || matches!(first.facts, Facts::Run(_)) {
