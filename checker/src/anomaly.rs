@@ -28,6 +28,14 @@ pub struct AnomalyKind {
     pub parent: Option<&'static str>,
 }
 
+impl AnomalyKind {
+    /// Its definition, up to the first colon or semicolon.
+    #[must_use]
+    pub fn title(&self) -> &'static str {
+        self.about.split([':', ';']).next().unwrap_or_default()
+    }
+}
+
 impl Descriptor {
     fn all() -> impl Iterator<Item = &'static Self> {
         members(FAMILIES).chain(members(dynamodb::FAMILIES))

@@ -25,14 +25,16 @@ mod failures;
 mod frequency;
 mod gate;
 mod marking;
+mod notes;
 mod record;
 mod revision;
 
 pub use case_set::{expand_case_pattern, is_pattern};
 pub use changes::{Change, Changes};
 pub use digest::Digest;
-pub(crate) use digest::{TEMPLATE, left_undecided, rerun_note};
+pub(crate) use digest::{TEMPLATE, rerun_note};
 pub use frequency::{Frequency, Occurrences, Tally};
 pub use gate::Gate;
+pub(crate) use notes::left_undecided;
 pub use record::Record;
 pub(crate) use record::case_outcomes;

@@ -3,6 +3,7 @@
 mod attempts;
 mod file;
 mod maintenance;
+mod regressions;
 mod timeouts;
 mod unproven_losses;
 
@@ -252,7 +253,8 @@ fn a_case_that_newly_fails_names_all_its_wrong_steps() {
     let details = Digest::of(results.baseline.as_slice()).unwrap().details();
     assert_eq!(
         details,
-        ["new: a: valid-request-rejected at step 2: warning; wrong-response-shape at step 5: count: 0"]
+        ["new: A valid request was rejected, or an option of it ignored \
+          (case a: valid-request-rejected at step 2: warning; wrong-response-shape at step 5: count: 0)."]
     );
 }
 
@@ -348,7 +350,13 @@ fn an_update_replaces_the_features_that_it_decided() {
 fn several_runs_of_a_workload_count_each_difference_once() {
     let runs = ["G0 lost-write", "G1a lost-write"].map(|now| gate(&races("G0 G1a"), races(now), &[]));
     let digest = Digest::of(&runs.map(|results| results.baseline.unwrap())).unwrap();
-    assert_eq!(digest.lines(), ["baseline b.json: 1 new, 2 known", "  new: w: lost-write"]);
+    assert_eq!(
+        digest.lines(),
+        [
+            "baseline b.json: 1 new, 2 known",
+            "  new: An acknowledged or observed write disappeared permanently (lost-write in w)."
+        ]
+    );
 }
 
 #[test]

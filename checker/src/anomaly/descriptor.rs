@@ -27,6 +27,10 @@ pub struct Descriptor {
 /// This orders findings, and decides between causes that fit the same responses.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Severity {
+    /// The data was right, but validation, an error's type or a response's shape differs from DynamoDB's.
+    Nonconforming,
+    /// A valid request was rejected.
+    Rejected,
     /// The system was slow or unavailable, and its responses were right.
     Service,
     /// A response was out of date, and no data is lost.

@@ -98,7 +98,8 @@ fn recorded_cases_outlast_the_time_and_every_report_names_the_new_one() {
     let case = forget_violation(&mut stored["workloads"]["api"]);
     fs::write(&file, stored.to_string()).unwrap();
     let printed = exits_with(1, here, &format!("{test} --time 1s"));
-    assert!(printed.lines().nth(4).unwrap().starts_with(&format!("  new: {case}: ")), "{printed}");
+    let first = printed.lines().find(|line| line.starts_with("  ")).unwrap();
+    assert!(first.starts_with("  new: ") && first.ends_with(&format!(" (case {case}).")), "{printed}");
     for name in ["summary.md", "junit.xml", "index.html"] {
         let text = report(here, name);
         assert!(text.contains("b.json: 1 new") && text.contains("--case="), "{name}: {text}");
@@ -133,10 +134,15 @@ fn an_audit_is_the_baseline_of_the_next() {
     exits_with(254, here, &format!("{audit} --baseline a.json --baseline-update"));
 
     let printed = exits_with(1, here, &format!("{audit} --seed 2 --baseline a.json"));
-    assert!(printed.contains(&format!("new: {case}: ")), "{printed}");
+    assert!(printed.contains(&format!(" (case {case}).\n")), "{printed}");
     for name in ["summary.md", "junit.xml", "audit.html"] {
         assert!(report(here, name).contains("a.json: 1 new"), "{name}");
     }
+
+    let reports = |options: &str| exits_with(0, here, &format!("repro runs/latest {options}"));
+    let new = reports("");
+    assert!(new.contains("bug reports (.md): 1;") && new.contains("--include-known"), "{new}");
+    assert!(!reports("--include-known").contains("bug reports (.md): 1;"));
 
     // The link moves to the next audit as soon as that starts.
     let printed = exits_with(0, here, &format!("{audit} --seed 3 --baseline runs/latest/audit.json"));
@@ -144,6 +150,12 @@ fn an_audit_is_the_baseline_of_the_next() {
         printed.contains("\nbroken: api (known)\n") && printed.contains("\nknown findings: "),
         "{printed}"
     );
+    let audit: Value = serde_json::from_str(&report(here, "audit.json")).unwrap();
+    let run = audit["promises"][0]["report"].as_str().unwrap().replace("index.html", "");
+    for path in ["runs/latest".to_owned(), format!("runs/latest/{run}")] {
+        assert!(exits_with(254, here, &format!("repro {path}")).contains("--include-known"));
+        exits_with(0, here, &format!("repro {path} --include-known"));
+    }
 }
 
 #[test]

@@ -71,8 +71,7 @@ impl CaseRules<'_> {
             case: Some(case.id.clone()),
             now,
             before: before.cloned(),
-            rise: None,
-            same_cause_as: None,
+            ..Change::default()
         });
     }
 

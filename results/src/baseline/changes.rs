@@ -5,7 +5,10 @@
 
 use std::fmt;
 
+use growler_checker::anomaly::NODE_CRASHED;
+use growler_checker::anomaly::dynamodb::SERVER_CRASH;
 use growler_checker::api::{FailureRecord, FailureSignature, StepResult, step_list};
+use growler_checker::finding::Severity;
 use serde::{Deserialize, Serialize};
 
 /// How the run of one workload differs from a baseline.
@@ -13,8 +16,8 @@ use serde::{Deserialize, Serialize};
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(default)]
 pub struct Changes {
-    /// The regressions: anomalies that the baseline lacks or has far less often, and recorded cases with a new wrong result. Cases that used to pass
-    /// come first, and among them the violations. A long list is grouped by cause instead, the largest group first.
+    /// The regressions: anomalies that the baseline lacks or has far less often, and recorded cases with a new wrong result. They
+    /// are grouped by cause: lost or wrong data first, then rejected requests, then warnings.
     pub new: Vec<Change>,
     /// Recorded cases that need a feature that the server has lost. They count as new.
     pub unsupported: Vec<String>,
@@ -90,6 +93,9 @@ pub struct Change {
     /// How the case failed in the baseline. Absent if the baseline records no failure of it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub before: Option<FailureRecord>,
+    /// For the first new case of a cause, a sentence that says what is wrong. Otherwise absent, as it is if only the name is known.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub cause: Option<String>,
     /// For a new failure, the id of the first case in the list that seems to have the same cause. Absent if that is this case.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub same_cause_as: Option<String>,
@@ -104,6 +110,15 @@ impl Changes {
     pub(crate) fn is_worse(&self) -> bool {
         let has_new = !self.new.is_empty() || !self.unsupported.is_empty() || !self.lost_features.is_empty();
         (has_new && !self.update) || self.failing_cases().next().is_some()
+    }
+
+    /// Whether the run fails the gate with lost or wrong data, which nobody should be advised to accept.
+    pub(super) fn has_wrong_data(&self) -> bool {
+        let anomalies = self.new.iter().filter(|change| change.case.is_none() && !self.update);
+        anomalies.chain(self.failing_cases()).any(|change| {
+            change.severity() > Severity::Service
+                && ![SERVER_CRASH, NODE_CRASHED].contains(&change.name.as_str())
+        })
     }
 
     /// Whether the run fails the gate with no anomaly but known ones, which have become more frequent.
@@ -125,15 +140,29 @@ impl Changes {
     }
 }
 
+impl Change {
+    /// The severity of its anomaly. That of a warning, such as an index that has not caught up, is at most `Rejected`.
+    pub(super) fn severity(&self) -> Severity {
+        match Severity::of(&self.name) {
+            severity if self.warning && severity > Severity::Rejected => Severity::Nonconforming,
+            severity => severity,
+        }
+    }
+
+    /// How it differs from the baseline, as the text that follows its case or name. Empty if the name says it all.
+    pub(super) fn detail(&self) -> String {
+        match (&self.now, &self.before) {
+            (Some(now), Some(before)) => format!(": {}", difference(&now.signature, &before.signature)),
+            (Some(now), None) => format!(": {}", now.signature),
+            (None, Some(before)) => format!(" (was {})", before.signature),
+            (None, None) => self.rise.as_ref().map(|rise| format!(": {rise}")).unwrap_or_default(),
+        }
+    }
+}
+
 impl fmt::Display for Change {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(self.case.as_ref().unwrap_or(&self.name))?;
-        match (&self.now, &self.before) {
-            (Some(now), Some(before)) => write!(f, ": {}", difference(&now.signature, &before.signature)),
-            (Some(now), None) => write!(f, ": {}", now.signature),
-            (None, Some(before)) => write!(f, " (was {})", before.signature),
-            (None, None) => self.rise.iter().try_for_each(|rise| write!(f, ": {rise}")),
-        }
+        write!(f, "{}{}", self.case.as_ref().unwrap_or(&self.name), self.detail())
     }
 }
 

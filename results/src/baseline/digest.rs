@@ -6,14 +6,17 @@
 use std::collections::BTreeMap;
 use std::fmt::Display;
 
-use growler_checker::anomaly::dynamodb::SERVER_CRASH;
 use serde::Serialize;
 
-use super::changes::Changes;
+use super::causes::Cause;
+use super::changes::{Change, Changes};
+use super::notes;
 use crate::text::words::{clip, count, counted, distinct};
 
 /// The HTML template that renders the [`Digest`] in the template variable `summary`.
 pub(crate) const TEMPLATE: (&str, &str) = ("baseline.html", include_str!("baseline.html"));
+
+const UNRECORDED: &str = "unrecorded";
 
 /// How many entries plain text shows of a list that does not fail the gate.
 const OTHERS_MAX: usize = 2;
@@ -21,23 +24,23 @@ const OTHERS_MAX: usize = 2;
 /// The limits on how much of a list of differences is printed.
 #[derive(Debug, Clone, Copy)]
 struct Extent {
-    /// The most entries of a list that fails the gate.
+    /// The most causes of the new failures.
+    causes_max: usize,
+    /// Whether a cause says how its example fails.
+    is_detailed: bool,
+    /// The most entries of another list that fails the gate.
     urgent_max: usize,
     /// The most characters of an entry.
     chars_max: usize,
 }
 
-const FULL: Extent = Extent { urgent_max: 5, chars_max: 236 };
+const FULL: Extent = Extent { causes_max: 10, is_detailed: true, urgent_max: 5, chars_max: 236 };
 /// In a short summary, an entry has about one line. The findings below it show the details more clearly.
-const SHORT: Extent = Extent { urgent_max: 2, chars_max: 92 };
+const SHORT: Extent = Extent { causes_max: 5, is_detailed: false, urgent_max: 2, chars_max: 92 };
 
 /// The note with the command that reruns one case.
 pub(crate) fn rerun_note(command: &str) -> String {
     format!("rerun one case: {command}")
-}
-
-pub(crate) fn left_undecided(cases: &str, example: &str) -> String {
-    format!("timeouts, errors or a cap left {cases} undecided, such as {example}")
 }
 
 /// The differences from a baseline as text: a headline with totals, lists of differences with the most urgent first, and notes.
@@ -45,6 +48,8 @@ pub(crate) fn left_undecided(cases: &str, example: &str) -> String {
 pub struct Digest {
     /// The file and the totals.
     pub headline: String,
+    /// Whether a run fails the gate. The regressions then come before all other reasons for the verdict.
+    pub(crate) is_red: bool,
     lists: Vec<List>,
     notes: Vec<String>,
 }
@@ -58,15 +63,25 @@ struct List {
     /// Whether a short summary shows only its total, without the entries.
     is_routine: bool,
     entries: Vec<String>,
-    /// If the entries are grouped by cause: the first of each group, with the group's size.
-    #[serde(skip)]
-    causes: Vec<String>,
+    /// The causes of the entries, the most severe first. Only the new failures have them.
+    #[serde(serialize_with = "sentences")]
+    causes: Vec<Cause>,
+}
+
+/// A page gets each cause in its short and its detailed form.
+fn sentences<S: serde::Serializer>(causes: &[Cause], serializer: S) -> Result<S::Ok, S::Error> {
+    serializer.collect_seq(causes.iter().map(|cause| [cause.describe(false), cause.describe(true)]))
 }
 
 impl Digest {
     /// The digest of runs that share a baseline. `None` if `runs` is empty.
     #[must_use]
     pub fn of(runs: &[Changes]) -> Option<Self> {
+        Self::of_part(runs, &[])
+    }
+
+    /// The digest of only some `runs` of a command. An update would accept the regressions of `all` its runs.
+    pub(crate) fn of_part(runs: &[Changes], all: &[&Changes]) -> Option<Self> {
         let first = runs.first()?;
         let mut lists = lists(runs, first.update);
 
@@ -75,6 +90,12 @@ impl Digest {
         let mut totals: Vec<String> = lists.iter().take(1).chain(others).map(List::total).collect();
         totals.push(format!("{} known", count(known(runs) as u64)));
         lists.retain(|list| !list.entries.is_empty());
+        // An unrecorded violation that fails the gate may be worse than all that is new.
+        let strict = runs.iter().filter(|run| run.strict).flat_map(|run| &run.unrecorded);
+        let unrecorded = strict.filter(|change| !change.warning).map(Change::severity).max();
+        if unrecorded > lists.first().and_then(|list| Some(list.causes.first()?.severity())) {
+            lists.sort_by_key(|list| list.label != UNRECORDED);
+        }
 
         let updated = match runs.iter().filter(|run| run.written).count() {
             0 => "",
@@ -82,7 +103,13 @@ impl Digest {
             _ => " updated",
         };
         let headline = format!("baseline {}{updated}: {}", first.file, totals.join(", "));
-        Some(Self { headline, lists, notes: notes(runs) })
+        let may_update = !runs.iter().chain(all.iter().copied()).any(Changes::has_wrong_data);
+        Some(Self {
+            headline,
+            is_red: runs.iter().any(Changes::is_worse),
+            lists,
+            notes: notes::of(runs, may_update),
+        })
     }
 
     /// The lines below the headline: the first entries of each list, and then the notes.
@@ -110,26 +137,35 @@ impl Digest {
 
 impl List {
     fn total(&self) -> String {
-        match self.entries.len() {
-            0 => format!("nothing {}", self.label),
-            entries => format!("{} {}", count(entries as u64), self.label),
+        let total = format!("{} {}", count(self.entries.len() as u64), self.label);
+        match (self.entries.len(), self.causes.len()) {
+            (0, _) => format!("nothing {}", self.label),
+            (entries, causes) if (1..entries).contains(&causes) => {
+                format!("{total} from {}", counted(causes, "cause"))
+            }
+            _ => total,
         }
     }
 
-    /// A line for each of the first entries, and one that counts the rest.
-    fn lines(&self, Extent { urgent_max, chars_max }: Extent) -> Vec<String> {
-        let Self { label, is_urgent, .. } = self;
-        let entries = if self.causes.is_empty() { &self.entries } else { &self.causes };
-        let most = if *is_urgent { urgent_max } else { OTHERS_MAX };
+    /// A line for each of the first causes, or else entries, and one that counts the rest.
+    fn lines(&self, extent: Extent) -> Vec<String> {
+        let (mut lines, urgent_max, rest): (Vec<_>, _, _) = if self.causes.is_empty() {
+            (
+                self.entries.iter().map(|entry| clip(entry, extent.chars_max)).collect(),
+                extent.urgent_max,
+                "more",
+            )
+        } else {
+            let sentences = self.causes.iter().map(|cause| cause.describe(extent.is_detailed));
+            (sentences.collect(), extent.causes_max, "more causes")
+        };
+        let most = if self.is_urgent { urgent_max } else { OTHERS_MAX };
         // Counting a single remaining entry would take as much space as showing it.
-        let (shown, others) = entries.split_at(if entries.len() > most + 1 { most } else { entries.len() });
-
-        let mut lines: Vec<_> =
-            shown.iter().map(|entry| format!("{label}: {}", clip(entry, chars_max))).collect();
-        if !others.is_empty() {
-            lines.push(format!("{label}: … and {} more in the report", count(others.len() as u64)));
+        if lines.len() > most + 1 {
+            let others = count((lines.len() - most) as u64);
+            lines.splice(most.., [format!("… and {others} {rest} in the report")]);
         }
-        lines
+        lines.iter().map(|line| format!("{}: {line}", self.label)).collect()
     }
 }
 
@@ -153,7 +189,7 @@ fn lists(runs: &[Changes], is_update: bool) -> Vec<List> {
             meaning: "failures that differ from the baseline",
             is_urgent: !is_update,
             is_routine: false,
-            causes: new_causes(runs, &lost),
+            causes: Cause::all(runs),
             entries: [entries(runs, |run| &run.new), lost].concat(),
         },
         List {
@@ -166,7 +202,7 @@ fn lists(runs: &[Changes], is_update: bool) -> Vec<List> {
                 .concat(),
         },
         List {
-            label: "unrecorded",
+            label: UNRECORDED,
             meaning: "failures of random cases, and of cases, steps or rules that the baseline lacks",
             is_urgent: is_strict || has_incomparable,
             is_routine: !is_strict && !has_incomparable,
@@ -200,28 +236,6 @@ fn lists(runs: &[Changes], is_update: bool) -> Vec<List> {
     ]
 }
 
-/// A line for each cause of the new failures, followed by the lines in `lost`, which name what the server no longer supports.
-/// Empty if no two failures share a cause.
-fn new_causes(runs: &[Changes], lost: &[String]) -> Vec<String> {
-    if runs.iter().flat_map(|run| &run.new).all(|change| change.same_cause_as.is_none()) {
-        return Vec::new();
-    }
-
-    let mut lines = Vec::new();
-    for run in runs {
-        let prefix = if runs.len() > 1 { format!("{}: ", run.workload) } else { String::new() };
-        for group in run.new.chunk_by(|_, next| next.same_cause_as.is_some()) {
-            let size = if group.len() > 1 {
-                format!("{} such as ", counted(group.len(), "case"))
-            } else {
-                String::new()
-            };
-            lines.push(format!("{prefix}{size}{}", group[0]));
-        }
-    }
-    distinct(lines.iter().chain(lost))
-}
-
 /// The distinct entries of the list that `list` selects, from all runs. If there are several runs, each entry names its workload.
 fn entries<T: Display>(runs: &[Changes], list: fn(&Changes) -> &Vec<T>) -> Vec<String> {
     let mut entries = Vec::new();
@@ -241,113 +255,4 @@ fn known(runs: &[Changes]) -> usize {
         *most = run.known_cases.max(*most);
     }
     entries(runs, |run| &run.known).len() + cases.values().sum::<usize>()
-}
-
-fn notes(runs: &[Changes]) -> Vec<String> {
-    let of_runs: Vec<String> =
-        runs.iter().flat_map(|run| [notes_on_cases(run), advice(run)].concat()).collect();
-    let mut notes = distinct(of_runs.iter());
-
-    // A workload with cases needs no note, because its verdict already reports the missing results.
-    let absent = runs.iter().filter(|run| !run.recorded && !run.update && run.sweep == 0);
-    let absent = distinct(absent.map(|run| &run.workload));
-    if !absent.is_empty() {
-        notes.push(format!(
-            "the baseline has no results of {}; record them with --baseline-update",
-            absent.join(", ")
-        ));
-    }
-
-    let unwritten = runs.iter().filter(|run| run.update && !run.written);
-    let unwritten: Vec<String> = unwritten.map(|run| unwritten_part(&run.workload, runs)).collect();
-    let unwritten = distinct(unwritten.iter());
-    if !unwritten.is_empty() {
-        notes.push(format!(
-            "not updated for {}: only a run that otherwise passes is recorded, or a case that may have crashed the server",
-            unwritten.join(", ")
-        ));
-    }
-    notes
-}
-
-/// Names the runs of `workload` that were not written to the baseline: `counter`, or `some runs of counter` if others were.
-fn unwritten_part(workload: &str, runs: &[Changes]) -> String {
-    let is_partly_written = runs.iter().any(|run| run.workload == workload && run.written);
-    if is_partly_written { format!("some runs of {workload}") } else { workload.to_owned() }
-}
-
-/// Notes that tell the user how to record this run's fixes and lost support, and what to do about undecided cases and features.
-fn advice(run: &Changes) -> Vec<String> {
-    let has_fixes = !run.fixed.is_empty() || !run.gained_features.is_empty();
-    let has_losses = !run.unsupported.is_empty() || !run.lost_features.is_empty();
-    let mut notes = Vec::new();
-    // An update would also accept the regressions.
-    if has_fixes && !run.update && !run.is_worse() {
-        notes.push("record the fixes with --baseline-update, so that the gate protects them".to_owned());
-    }
-    if !run.uncounted.is_empty() && !run.is_worse() {
-        notes.push("the baseline lacks counts, so a known anomaly may have got worse; record them with --baseline-update".to_owned());
-    }
-    if has_losses && !run.update {
-        notes.push("if the server is meant to support less, accept that with --baseline-update".to_owned());
-    }
-    if !run.undecided.is_empty() {
-        notes.push(
-            "if the server is up and a case stays undecided, raise the caps or --timeout, or list it under `skip`"
-                .to_owned(),
-        );
-    }
-    if !run.undecided_features.is_empty() {
-        notes.push("to accept that a feature stays undecided, delete its entry from the baseline".to_owned());
-    }
-    notes
-}
-
-fn notes_on_cases(run: &Changes) -> Vec<String> {
-    let mut notes = Vec::new();
-    if run.unrecorded.iter().any(|change| !change.warning && change.before.is_none()) {
-        let when = if run.strict { "because" } else { "only if" };
-        notes.push(format!(
-            "unrecorded violations fail the gate {when} the baseline has the whole sweep and no violation"
-        ));
-    }
-    let has_crashed =
-        run.new.iter().chain(&run.added).chain(&run.unrecorded).any(|one| one.name == SERVER_CRASH);
-    if has_crashed {
-        let remedy = if run.written {
-            "later runs skip it, and any hazards after it"
-        } else {
-            "--baseline-update makes later runs skip it"
-        };
-        notes.push(format!("a case crashed the server, which needs a restart; {remedy}"));
-    }
-    // The missing cases need no note if a crash or the unfinished cases explain them, since those have their own notes.
-    let is_explained = run.written && (has_crashed || run.lacking <= run.unfinished.len());
-    if run.lacking > 0 && !is_explained {
-        notes.push(format!(
-            "the baseline lacks {} of {}; record them with --baseline-update",
-            count(run.lacking as u64),
-            counted(run.sweep, "case")
-        ));
-    }
-    if let Some(first) = run.unfinished.first().filter(|_| run.written) {
-        notes
-            .push(format!("not recorded: {}", left_undecided(&counted(run.unfinished.len(), "case"), first)));
-    }
-    if run.outdated {
-        notes.push(
-            "the baseline is from an earlier release; an update of all its cases adds the newer rules"
-                .to_owned(),
-        );
-    }
-    if run.skipped > 0 {
-        notes.push(format!("the baseline skips {}", counted(run.skipped, "case")));
-    }
-    if run.retired > 0 {
-        notes.push(format!(
-            "ignored: {} that this release's sweep does not have",
-            counted(run.retired, "case")
-        ));
-    }
-    notes
 }

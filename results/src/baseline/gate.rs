@@ -10,15 +10,15 @@
 //! of the baseline, so `growler check` needs no other file.
 
 use std::borrow::Cow;
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use growler_checker::Evaluation;
-use growler_checker::anomaly::dynamodb::SERVER_CRASH;
 use growler_checker::api::{RULES_REVISION, is_newer_case};
 use growler_checker::collections::collect_tree::CollectTree;
 use growler_checker::collections::index_sort::IndexSort;
 use growler_checker::evaluation::cases_of;
-use growler_checker::finding::BaselineStatus;
+use growler_checker::finding::{BaselineStatus, Severity};
 use growler_checker::verdict::Report;
 use growler_checker::verdict::cases::{CaseFailure, CaseOutcome, CaseStatus};
 use growler_checker::verdict::features::{FeatureStatus, FeatureSupport};
@@ -175,7 +175,7 @@ impl Gate {
             self.list_newer_step(case, permits, &mut changes);
         }
         changes.undecided.index_sort_by_key(|id| changes.unfinished.binary_search(id).is_err());
-        changes.new.sort_by_key(rank_of_new);
+        changes.new.sort_by_key(|change| (change.warning, change.before.is_some()));
         causes::group(&mut changes.new, evaluation);
         changes.unrecorded.index_sort_by_key(|change| (change.before.is_none(), rank(change)));
         changes.added.index_sort_by_key(rank);
@@ -342,15 +342,9 @@ impl Gate {
     }
 }
 
-/// A sort key that puts crashes first and warnings last.
-fn rank(change: &Change) -> (bool, bool) {
-    (change.name != SERVER_CRASH, change.warning)
-}
-
-/// A sort key that puts crashes first, then cases that used to pass before those that only fail differently, then violations
-/// before warnings.
-fn rank_of_new(change: &Change) -> (bool, bool, bool) {
-    (change.name != SERVER_CRASH, change.before.is_some(), change.warning)
+/// A sort key that puts the most severe change first.
+fn rank(change: &Change) -> Reverse<Severity> {
+    Reverse(change.severity())
 }
 
 fn is_permitted_anomaly(name: &str, evaluation: &Evaluation, permits: &dyn Fn(&str) -> bool) -> bool {

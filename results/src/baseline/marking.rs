@@ -94,12 +94,15 @@ fn is_reproduced(finding: &Finding) -> bool {
     matches!(finding.facts, Facts::Api(ApiFacts::Mismatch { reproduced: true, .. }))
 }
 
-/// One finding with `status` that represents all these cases and counts them. It is the shortest of their findings, preferring
-/// one that was reproduced. `None` if none of them has a finding.
-fn representative(status: BaselineStatus, failures: &[&CaseFailure]) -> Option<Finding> {
+/// The shortest of the findings of these cases, preferring one that was reproduced.
+pub(super) fn clearest<'c>(failures: &[&'c CaseFailure]) -> Option<&'c Finding> {
     let findings = failures.iter().filter_map(|failure| failure.finding.as_ref());
-    let mut finding =
-        findings.min_by_key(|finding| (!is_reproduced(finding), finding.anomaly.ops.len()))?.clone();
+    findings.min_by_key(|finding| (!is_reproduced(finding), finding.anomaly.ops.len()))
+}
+
+/// One finding with `status` that represents all these cases and counts them. `None` if none of them has a finding.
+fn representative(status: BaselineStatus, failures: &[&CaseFailure]) -> Option<Finding> {
+    let mut finding = clearest(failures)?.clone();
     finding.count = failures.len() as u64;
     finding.baseline = Some(status);
     Some(finding)

@@ -242,10 +242,7 @@ fn regressions(changes: &Changes) -> Vec<Reason> {
 /// The reason why comparing the cases with the baseline proves too little: none is recorded, or a recorded one was not decided.
 fn gap_of_baseline(changes: &Changes) -> Option<Reason> {
     if changes.sweep > 0 && !changes.recorded && !changes.update {
-        let text = format!(
-            "the baseline has no case of {} to compare: record them with --baseline-update",
-            changes.workload
-        );
+        let text = format!("the baseline has no case of {} to compare", changes.workload);
         return Some(Reason::new(Verdict::Vacuous, text));
     }
 
@@ -257,10 +254,8 @@ fn gap_of_baseline(changes: &Changes) -> Option<Reason> {
 fn incomparable_cases(changes: &Changes) -> Option<Reason> {
     let first = changes.incomparable_cases().next()?.case.as_ref()?;
     let cases = counted(changes.incomparable_cases().count(), "recorded case");
-    let text = format!(
-        "{cases} failed differently, such as {first}, but a step had timed out in the baseline; \
-         if that is no regression, record it with --baseline-update"
-    );
+    let text =
+        format!("{cases} failed differently, such as {first}, but a step had timed out in the baseline");
     Some(Reason::new(Verdict::Unknown, text))
 }
 

@@ -81,8 +81,8 @@ fn is_repeat(finding: &Finding, other: &Finding) -> bool {
         }
 }
 
-/// Sorts findings into display order: the forbidden before the allowed, one of each name before the second of any, and then by
-/// `severity`. Within a name, the shortest counterexample comes first.
+/// Sorts findings into display order: the forbidden before the allowed, and mere differences of the API last; one of each name
+/// before the second of any, and then by `severity`. Within a name, the shortest counterexample comes first.
 pub(crate) fn ranked<'a, T>(
     found: impl Iterator<Item = T>,
     anomaly: impl Fn(&T) -> &'a Anomaly,
@@ -93,8 +93,11 @@ pub(crate) fn ranked<'a, T>(
     let mut all = Vec::new();
     for ((name, allowed), mut group) in groups {
         group.index_sort_by_key(|one| (anomaly(one).ops.len(), anomaly(one).context.len()));
-        let severity = Reverse(severity(name));
-        all.extend(group.into_iter().enumerate().map(|(nth, one)| ((allowed, nth, severity), one)));
+        let severity = severity(name);
+        let class = Reverse(severity.min(Severity::Service));
+        all.extend(
+            group.into_iter().enumerate().map(|(nth, one)| ((allowed, class, nth, Reverse(severity)), one)),
+        );
     }
     all.index_sort_by_key(|(rank, _)| *rank);
     all.into_iter().map(|(_, one)| one).collect()

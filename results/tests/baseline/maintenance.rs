@@ -64,9 +64,9 @@ fn a_note_stays_while_its_case_fails() {
 }
 
 #[test]
-fn cases_that_used_to_pass_come_first() {
+fn within_a_cause_the_cases_that_used_to_pass_come_first() {
     let new = gate(&cases("a=1 b c"), cases("a=2 b=warning c=1"), &SWEEP).baseline.unwrap().new;
-    assert_eq!(Vec::from_iter(new.iter().filter_map(|change| change.case.as_deref())), ["c", "b", "a"]);
+    assert_eq!(Vec::from_iter(new.iter().filter_map(|change| change.case.as_deref())), ["c", "a", "b"]);
 }
 
 #[test]

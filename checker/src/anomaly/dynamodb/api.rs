@@ -62,21 +62,21 @@ anomalies! {
         script: Replay, expected: Some("No request stops the server.");
     INVALID_REQUEST_ACCEPTED = "invalid-request-accepted",
         about: "a request that DynamoDB rejects was accepted; a violation only of dynamodb-exact",
-        parent: Some(API_MISMATCH), severity: Inconsistent, cause: Inferred(Requests), outdated: false,
+        parent: Some(API_MISMATCH), severity: Nonconforming, cause: Inferred(Requests), outdated: false,
         script: Replay, expected: Some(AS_DOCUMENTED);
     VALID_REQUEST_REJECTED = "valid-request-rejected",
         about: "a valid request was rejected, or an option of it ignored; a violation only of dynamodb-exact",
-        parent: Some(API_MISMATCH), severity: Inconsistent, cause: Inferred(Requests), outdated: false,
+        parent: Some(API_MISMATCH), severity: Rejected, cause: Inferred(Requests), outdated: false,
         script: Replay, expected: Some(AS_DOCUMENTED);
     WRONG_RESPONSE_SHAPE = "wrong-response-shape",
         about: "a response has the right data, but differs in an empty map or in where a page ends; a violation only of \
             dynamodb-exact",
-        parent: Some(API_MISMATCH), severity: Inconsistent, cause: Inferred(Requests), outdated: false,
+        parent: Some(API_MISMATCH), severity: Nonconforming, cause: Inferred(Requests), outdated: false,
         script: Replay,
         expected: Some(AS_DOCUMENTED);
 
     WRONG_ERROR_TYPE = "wrong-error-type",
         about: "a request was rejected with another error than DynamoDB's; a violation only of dynamodb-exact",
-        parent: Some(API_MISMATCH), severity: Inconsistent, cause: Inferred(Requests), outdated: false,
+        parent: Some(API_MISMATCH), severity: Nonconforming, cause: Inferred(Requests), outdated: false,
         script: Replay, expected: Some(AS_DOCUMENTED);
 }

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use growler_checker::anomaly::dynamodb::{ATTRIBUTE_NOT_REMOVED, is_specific};
 use growler_checker::collections::index_sort::IndexSort;
-use growler_checker::finding::Severity;
+use growler_checker::finding::{BaselineStatus, Severity};
 use growler_checker::sensitivity::is_judged;
 use growler_results::files::audit::{Answer, Asked, CauseGroup, FindingCount};
 use growler_results::verdict::{Exposure, Limitation, Verdict};
@@ -98,9 +98,11 @@ pub(super) fn causes(findings: &[Finding<'_>], rows: &[Asked]) -> Vec<CauseGroup
         by_cause.entry(finding.attribution.cause).or_default().push(finding);
     }
     let mut by_cause = Vec::from_iter(by_cause);
-    // What one client can provoke is to be fixed first.
+    // What one client can provoke is to be fixed first. A gate leads with its worst regression instead.
     by_cause.index_sort_by_key(|(cause, findings)| {
-        (findings.iter().all(|one| one.is_known()), *cause != Cause::Requests)
+        let new = findings.iter().filter(|one| one.status == Some(BaselineStatus::New));
+        let worst = new.map(|one| Severity::of(one.name)).max();
+        (findings.iter().all(|one| one.is_known()), Reverse(worst), *cause != Cause::Requests)
     });
     by_cause.iter().map(|(cause, findings)| group(*cause, findings, rows)).collect()
 }
@@ -138,8 +140,10 @@ fn group(cause: Cause, findings: &[&Finding<'_>], rows: &[Asked]) -> CauseGroup 
     group.findings = counts.into_values().collect();
     group.findings.index_sort_by_key(|entry| {
         let is_elsewhere = group.breaks.first() != Some(&entry.workload);
-        let weight = Reverse((entry.count, Severity::of(&entry.anomaly)));
-        (entry.status, entry.side_effect, is_elsewhere, !is_specific(&entry.anomaly), weight)
+        let severity = Severity::of(&entry.anomaly);
+        let regression = Reverse((entry.status == Some(BaselineStatus::New)).then_some(severity));
+        let weight = Reverse((entry.count, severity));
+        (entry.status, regression, entry.side_effect, is_elsewhere, !is_specific(&entry.anomaly), weight)
     });
     group
 }

@@ -71,7 +71,8 @@ impl SuiteBaselines {
         let runs = rows.into_iter().flat_map(|row| self.of_row(row));
         let changes: Vec<Changes> = runs.map(|run| run.changes.clone()).collect();
         let is_shared = changes.windows(2).all(|pair| pair[0].file == pair[1].file);
-        Digest::of(&changes).filter(|_| is_shared)
+        let all = Vec::from_iter(self.0.values().flatten().map(|run| &run.changes));
+        Digest::of_part(&changes, &all).filter(|_| is_shared)
     }
 
     /// Lines that say how the runs of `row` differ from their baseline: a headline, then details. Empty if no run was

@@ -5,7 +5,9 @@
 //!
 //! The *sweep* is the fixed list of cases of the workload `api`. An audit may run only a part of it.
 
-use growler_checker::finding::BaselineStatus;
+use std::cmp::Reverse;
+
+use growler_checker::finding::{BaselineStatus, Severity};
 
 use crate::analysis::meaning;
 use crate::baseline::{Changes, Digest};
@@ -58,8 +60,9 @@ impl Summary {
     }
 
     /// Moves the results, the table's rows and the notes behind `-v`, so that the regressions against the baseline stand out.
-    /// Notes on tables or items that could not be removed stay.
+    /// Notes on tables or items that could not be removed stay. The findings follow the regressions' order of severity.
     fn reduce_to_regressions(&mut self, audit: &Audit) {
+        self.findings.sort_by_key(|finding| (finding.is_accepted(), Reverse(Severity::of(&finding.kind))));
         self.details.splice(0..0, std::mem::take(&mut self.outcomes));
         self.table.rows.iter_mut().for_each(|row| row.is_routine = true);
 

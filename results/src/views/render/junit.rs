@@ -12,7 +12,7 @@ use growler_checker::evaluation::is_violation;
 use growler_checker::verdict::{Report, Validity};
 use quick_junit::{NonSuccessKind, Property, TestCase, TestCaseStatus, TestSuite};
 
-use crate::baseline::{Digest, rerun_note};
+use crate::baseline::{Changes, Digest, rerun_note};
 use crate::files::contents::{Contents, ReportError, results_of};
 use crate::files::former_names::recorded_expectations;
 use crate::files::run::RunFolder;
@@ -68,10 +68,11 @@ fn render_from(results: &Results, test: &TestFile, summary: &Summary) -> Result<
     }
 
     let expectations = recorded_expectations(test, results);
-    let mut checks = Vec::from_iter(baseline_case(results, subject));
+    let all = Vec::from_iter(results.of_each_workload().filter_map(|one| one.baseline.as_ref()));
+    let mut checks = Vec::from_iter(baseline_case(results, subject, &all));
     checks.extend(check_cases(results, summary, (subject, None), &expectations));
     for Companion { workload, results, .. } in results.companions.iter().filter(|one| one.counts) {
-        checks.extend(baseline_case(results, workload));
+        checks.extend(baseline_case(results, workload, &all));
         checks.extend(check_cases(results, summary, (workload, Some(workload)), &expectations));
     }
     let objectives: Vec<_> =
@@ -149,10 +150,10 @@ fn objective_case(evaluation: &Evaluation, subject: &str, expectations: &Expecta
 }
 
 /// The test case `baseline`, if the run has a baseline. It fails if the run is worse than the baseline and its verdict
-/// is a violation.
-fn baseline_case(results: &Results, subject: &str) -> Option<TestCase> {
+/// is a violation. `all` are the changes of every workload.
+fn baseline_case(results: &Results, subject: &str, all: &[&Changes]) -> Option<TestCase> {
     let changes = results.baseline.as_ref()?;
-    let digest = Digest::of(results.baseline.as_slice())?;
+    let digest = Digest::of_part(results.baseline.as_slice(), all)?;
     let mut lines = digest.lines();
     lines.extend(results.rerun.as_deref().map(rerun_note));
 

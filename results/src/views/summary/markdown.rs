@@ -24,11 +24,16 @@ impl Summary {
         if !self.lead.is_empty() {
             let _ = write!(text, "\n{}\n", escaped(&self.lead));
         }
-        write_list(&mut text, &self.reasons);
+        let (leading, trailing) = self.reasons_around_baseline();
+        write_list(&mut text, leading);
         write_facts(&mut text, &self.scope);
         if let Some(digest) = &self.baseline {
             let _ = write!(text, "\n**{}**\n", escaped(&digest.headline));
             write_list(&mut text, &digest.details());
+        }
+        if !trailing.is_empty() {
+            text.push_str("\nReasons for the verdict:\n");
+            write_list(&mut text, trailing);
         }
 
         self.write_findings(&mut text);

@@ -85,14 +85,23 @@ impl Summary {
 
     fn opening_lines(&self, layout: Layout) -> Vec<String> {
         let mut lines = Vec::new();
-        lines.extend(self.reasons.iter().flat_map(|reason| layout.paragraph(reason, "  ")));
+        let (leading, trailing) = self.reasons_around_baseline();
+        lines.extend(leading.iter().flat_map(|reason| layout.paragraph(reason, "  ")));
         lines.extend(layout.facts(&self.scope));
         if let Some(digest) = &self.baseline {
             lines.extend(layout.paragraph(&digest.headline, ""));
             let details = if layout.is_verbose { digest.details() } else { digest.essentials() };
             lines.extend(details.iter().flat_map(|line| layout.paragraph(line, "  ")));
         }
+        lines.extend(trailing.iter().flat_map(|reason| layout.paragraph(&format!("reason: {reason}"), "")));
         lines
+    }
+
+    /// The reasons to show before the differences from the baseline, and those to show after them. A red gate begins with its
+    /// regressions, since only they are ranked by severity.
+    pub(super) fn reasons_around_baseline(&self) -> (&[String], &[String]) {
+        let is_red = self.baseline.as_ref().is_some_and(|digest| digest.is_red);
+        self.reasons.split_at(if is_red { 0 } else { self.reasons.len() })
     }
 
     fn closing_lines(&self, layout: Layout) -> Vec<String> {
