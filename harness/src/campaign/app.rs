@@ -268,9 +268,8 @@ impl AppTest {
 
         let elsewhere = "no request reached growler: the command must read AWS_ENDPOINT_URL_DYNAMODB, or use the port \
                          that --port names";
-        if run.has_failed() {
-            file.notes.extend(advice::for_clean_run(&run.output));
-        }
+        let hints = if run.has_failed() { advice::for_clean_run(&run.output) } else { Vec::new() };
+        file.notes.extend_from_slice(&hints);
         let can_go_on =
             !run.report.failed.is_empty() && !run.report.passed.is_empty() && journal.requests > 0;
         if run.has_failed() && !(can_go_on && self.gate.accepts_exit_code(&run)) {
@@ -292,6 +291,10 @@ impl AppTest {
             file.notes.extend((count > 0).then(|| format!("requests {which} did not deviate: {count}")));
         }
         say(&format!("clean run: {} in {:.1?}", records::outcome(&run), run.took));
+        // The search goes on without the failed tests, and the summary may be minutes away.
+        for hint in hints {
+            warn(&format!("note: {hint}"));
+        }
         Ok(run)
     }
 

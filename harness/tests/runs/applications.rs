@@ -338,6 +338,21 @@ fn late_ttl_applies_to_a_table_of_the_set_up() {
 
 #[test]
 #[ignore = "long"]
+fn a_hint_about_the_set_up_comes_before_the_search() {
+    let Some(project) = Project::new() else { return };
+    let report = "<testsuite><testcase name='a'/><testcase name='b'><failure/></testcase></testsuite>";
+    let script =
+        format!("python3 programs.py create; echo Table already exists; echo \"{report}\" >r.xml; exit 1");
+    let options = ["app", "--junit", "r.xml", "--deviations", "partial-batch", "--", "sh", "-c", &script];
+    let output = project.growler(&options).output().unwrap();
+
+    let progress = stderr(&output);
+    let (before_search, _) = progress.split_once(" to try on ").unwrap();
+    assert!(before_search.contains("a table that already exists"), "{progress}");
+}
+
+#[test]
+#[ignore = "long"]
 fn the_clean_run_must_pass_and_send_requests() {
     let Some(project) = Project::new() else { return };
     let (file, output) =

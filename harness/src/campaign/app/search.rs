@@ -25,7 +25,7 @@ use growler_workloads::deviation::Rule;
 pub(super) use self::experiment::Experiment;
 
 use self::evidence::{Evidence, Lead, Needs, Question};
-use self::flakiness::{add_controls, recheck_if_flaky};
+use self::flakiness::{add_controls, recheck_if_flaky, unconfirm_without_controls};
 use self::isolation::Isolation;
 use self::trial::Source;
 use super::finding::Finding;
@@ -68,6 +68,7 @@ impl<'s> Search<'s> {
     pub(super) fn run(&mut self) -> Result<(), Stop> {
         let outcome = self.try_all_batches();
         self.add_tests_of_crashes();
+        unconfirm_without_controls(&mut self.findings, &self.experiment);
         outcome
     }
 

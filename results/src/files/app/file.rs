@@ -131,7 +131,7 @@ pub enum FindingStatus {
     Confirmed,
     /// The command or test also passed with the deviations, or failed without them.
     Flaky,
-    /// `growler app` ended before it isolated the cause. The listed deviations are the remaining suspects.
+    /// `growler app` ended before it isolated the cause, or before the test had passed often enough without it. The listed deviations are the remaining suspects.
     Unfinished,
     /// A test failed in every run with the deviation, but its data made the deviation possible in too few runs to confirm it.
     Rare,

@@ -57,6 +57,13 @@ pub(super) fn add_controls(findings: &mut Vec<Finding>, experiment: &mut Experim
     Ok(())
 }
 
+/// When the search ends, withdraws the confirmation of each finding whose tests have not yet passed often enough.
+pub(super) fn unconfirm_without_controls(findings: &mut [Finding], experiment: &Experiment<'_>) {
+    for finding in findings.iter_mut().filter(|finding| needs_control(finding, experiment)) {
+        finding.status = FindingStatus::Unfinished;
+    }
+}
+
 /// Takes the tests that are set aside out of the findings. If the whole command is flaky, withdraws each violation until it
 /// has been repeated many more times.
 pub(super) fn recheck_if_flaky(

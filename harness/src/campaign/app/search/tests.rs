@@ -310,6 +310,18 @@ fn a_failure_that_the_time_cuts_short_is_not_confirmed() {
 }
 
 #[test]
+fn no_finding_is_confirmed_before_its_test_has_passed_twelve_times() {
+    let suite = Suite { tests: 1, calls: 1, is_broken: |lines| !lines.is_empty(), ..SUITE };
+    let whole = suite.search(1);
+    assert!(whole.has(FindingStatus::Confirmed));
+
+    // Twelve passes and three failures take 15 runs.
+    let outcomes = Vec::from_iter((3..15).map(|limit| suite.search_with(&Gate::default(), 1, limit)));
+    assert!(outcomes.iter().all(|outcome| !outcome.has(FindingStatus::Confirmed)));
+    assert!(outcomes.last().unwrap().has(FindingStatus::Unfinished));
+}
+
+#[test]
 fn untested_shapes_are_no_pass_and_the_proposed_time_tests_them() {
     let suite = Suite { shapes: 90, ..SUITE };
     for (minutes, expected) in [(4, Verdict::Unknown), (8, Verdict::Pass)] {
