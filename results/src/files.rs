@@ -4,6 +4,7 @@ pub mod app;
 pub mod audit;
 pub mod baseline_file;
 pub(crate) mod companion_folder;
+mod compression;
 pub(crate) mod contents;
 mod details;
 pub mod directory;

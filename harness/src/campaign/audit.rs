@@ -30,10 +30,12 @@ use growler_checker::collections::collect_tree::CollectTree;
 use growler_checker::finding::NoteKind;
 use growler_results::files::audit::{Answer, Asked, Audit, workloads_of};
 use growler_results::files::baseline_file::BaselineFile;
-use growler_results::files::suite::{Run, SuiteFile};
+use growler_results::files::run::RunFolder;
+use growler_results::files::suite::{Run, SuiteFile, SuiteFolder};
 use growler_results::verdict::Verdict;
 use itertools::Itertools;
 
+use crate::terminal::warn;
 pub(crate) use baseline::forget_unoffered;
 use outcome::Outcome;
 pub(crate) use plan::{ApiCases, Overlap, Plan};
@@ -95,6 +97,18 @@ pub(crate) fn evaluate(
     audit.reasons = reasons;
     audit.skipped = selection.skipped();
     audit
+}
+
+/// Compresses the histories of the runs that passed, which are most of an audit's size and are seldom read.
+pub(crate) fn compress_passing_runs(suite: &SuiteFile, folder: &SuiteFolder) {
+    let passing =
+        suite.rows.iter().flat_map(|row| &row.runs).filter(|run| run.verdict == Some(Verdict::Pass));
+    for directory in passing.filter_map(|run| folder.directory(run.run.as_ref()?)) {
+        // The plain history is then still there, so the verdict stands.
+        if let Err(error) = RunFolder::open(&directory).and_then(|run| run.compress_histories()) {
+            warn(&format!("growler: warning: {error}"));
+        }
+    }
 }
 
 /// The result for the guarantee of one outcome, and the verdict that it counts as.

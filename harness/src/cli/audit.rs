@@ -105,7 +105,7 @@ impl AuditCommand {
         suite.fails_fast = self.fail_fast;
         self.selection.requires_races = self.time.is_none() && self.rate.is_none() && !self.options.has_cap();
         limits.extend(left_out.iter().map(|(name, why)| format!("{name} is left out: {why}")));
-        let mut preview = limits.clone();
+        let mut preview = if self.dry_run || terminal::is_verbose() { limits.clone() } else { Vec::new() };
         if self.dry_run || self.allow_remote {
             preview.splice(..0, outlook_of_all(&suite.specs().internal()?, plan.parallel));
         }
@@ -140,6 +140,7 @@ impl AuditCommand {
         {
             reports.errors.extend(audit::forget_unoffered(path, &given, &audit).err().map(|e| e.to_string()));
         }
+        audit::compress_passing_runs(&reports.suite, &reports.folder);
         reports.audit = Some(audit);
         self.publish(reports)
     }

@@ -224,6 +224,9 @@ pub(crate) fn on_aws(specs: &[TestSpec], endpoints: &Endpoints) -> Vec<String> {
         ),
     ];
 
+    if !shows_policy(endpoints) {
+        return lines;
+    }
     let workloads = Vec::from_iter(specs.iter().flat_map(TestSpec::lanes).map(|lane| lane.workload));
     let allowed: BTreeSet<_> =
         workloads.iter().flat_map(|one| actions(one, endpoints.table.is_some())).collect();
@@ -261,10 +264,17 @@ fn describe_limits(limits: &[Limit]) -> String {
 /// The lines of the IAM policy that a watch needs on AWS if its windows have this spec. Empty unless growler's own client tests
 /// an endpoint.
 pub(crate) fn watch_permissions(window: &TestSpec) -> Vec<String> {
-    let Some(endpoints) = window.target.endpoints().filter(|_| window.client.is_none()) else {
+    let Some(endpoints) =
+        window.target.endpoints().filter(|one| window.client.is_none() && shows_policy(one))
+    else {
         return Vec::new();
     };
     [vec!["IAM policy:".to_owned()], policy(&[window.workload], endpoints).for_windows().lines()].concat()
+}
+
+/// A server on this machine seldom enforces an IAM policy, so only `--verbose` shows one for it.
+fn shows_policy(endpoints: &Endpoints) -> bool {
+    endpoints.is_remote() || is_verbose()
 }
 
 fn policy(workloads: &[&Descriptor], endpoints: &Endpoints) -> Policy {

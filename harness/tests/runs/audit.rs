@@ -54,6 +54,14 @@ fn a_mistyped_table_or_an_unreachable_server_is_not_a_missing_feature() {
 }
 
 #[test]
+fn a_server_without_the_api_is_pointed_to_external_clients() {
+    let (store, out) = (Store::start(&["--nodes", "1"]), tempfile::tempdir().unwrap());
+    let url = answering(store.url(), "CreateTable", 404, "404 page not found");
+    let output = growler(&["test", "--endpoint", &url, "--out"]).arg(out.path()).output().unwrap();
+    assert!(code(output.status) == 4 && stdout(&output).contains("--client"), "{output:?}");
+}
+
+#[test]
 #[ignore = "long"]
 fn denied_access_is_neither_a_missing_feature_nor_a_note() {
     let (store, out) = (Store::start(&["--nodes", "1"]), tempfile::tempdir().unwrap());
@@ -88,6 +96,12 @@ fn a_missing_feature_passes_only_beside_a_tested_guarantee() {
     let report = Path::new(result["promises"][0]["report"].as_str().unwrap());
     let test = json(&latest(out.path()).join(report.with_file_name("test.json")));
     assert_eq!((&test["seed"], &test["options"]["timeout"]), (&7.into(), &"30s".into()));
+    assert!(!stderr(&output).contains("gives each run") && read("index.html").contains("gives each run"));
+
+    let run = latest(out.path()).join(report.parent().unwrap());
+    assert!(run.join("history.jsonl.zst").is_file() && !run.join("history.jsonl").exists());
+    let checked = growler(&["check"]).arg(&run).output().unwrap();
+    assert_eq!(code(checked.status), 0, "{checked:?}");
 }
 
 #[test]
@@ -187,6 +201,7 @@ fn races_go_on_without_a_dialect_that_is_denied() {
     let (result, _) = audit(&url, out.path(), &Vec::from_iter(options.split_whitespace()), "pass");
     assert!(result["not_tested"]["upsert"].to_string().contains("ExecuteStatement"), "{result}");
     let directory = latest(out.path()).join(result["promises"][0]["report"].as_str().unwrap());
-    let history = std::fs::read_to_string(directory.with_file_name("history.jsonl")).unwrap();
+    let compressed = std::fs::File::open(directory.with_file_name("history.jsonl.zst")).unwrap();
+    let history = String::from_utf8(zstd::decode_all(compressed).unwrap()).unwrap();
     assert!(history.matches("legacy-update").count() > 20 && history.matches("\"partiql\"").count() <= 6);
 }

@@ -32,6 +32,9 @@ fn a_dry_run_checks_the_options_and_sends_nothing() {
     assert_eq!(code(finished.status), 0, "{}", stderr(&finished));
     let said = stdout(&finished);
     assert!(said.contains("seed 3") && said.contains("about 1000 (--max-requests 1000)"), "{said}");
+    assert!(
+        !said.contains("IAM policy") && stdout(&run(&[&dry[..], &["-v"]].concat())).contains("IAM policy")
+    );
     let wrong = run(&[&dry[..], &["--faults", "kill"]].concat());
     assert_eq!(code(wrong.status), 254, "{}", stdout(&wrong));
 }
@@ -92,7 +95,7 @@ fn a_plan_that_is_too_small_is_told_the_least_that_would_do() {
 #[test]
 #[ignore = "long"]
 fn an_audit_and_a_watch_print_their_policy_and_no_value_that_was_not_given() {
-    let audit = stdout(&run(&["audit", "--endpoint", NOBODY, "--rate", "300", "--dry-run"]));
+    let audit = stdout(&run(&["audit", "--endpoint", NOBODY, "--rate", "300", "--dry-run", "-v"]));
     assert!(audit.contains("(limited by --rate)") && audit.contains("table/growler-*"), "{audit}");
     let watch = stdout(&run(&[
         "watch",
@@ -103,6 +106,7 @@ fn an_audit_and_a_watch_print_their_policy_and_no_value_that_was_not_given() {
         "--carried-keys",
         "0",
         "--dry-run",
+        "-v",
     ]));
     // A single run of `set` deletes no item.
     assert!(watch.contains("dynamodb:DeleteItem") && watch.contains("table/growler-*"), "{watch}");

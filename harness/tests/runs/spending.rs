@@ -289,7 +289,7 @@ async fn spending_stays_within_the_caps_and_an_existing_table_is_emptied() {
 fn a_dry_run_prints_a_policy_and_an_estimate_that_follows_the_caps() {
     let dry =
         ["test", "--dry-run", "--endpoint", "http://127.0.0.1:1", "--workload", "batch", "--rate", "500"];
-    let output = run(&[&dry[..], &["--table", "ours", "--max-read-units", "1500"]].concat());
+    let output = run(&[&dry[..], &["-v", "--table", "ours", "--max-read-units", "1500"]].concat());
     let said = stdout(&output);
     assert_eq!(code(output.status), 0, "{}", stderr(&output));
     assert!(said.contains("(--max-read-units 1500)") && said.contains("about 1500 read units"), "{said}");

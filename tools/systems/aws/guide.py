@@ -134,7 +134,7 @@ class Bench:
     def policy(self, command: str) -> str:
         """The actions that the command's dry run prints, as the proxy takes them."""
         command = "growler test --endpoint http://127.0.0.1:1" if " clean " in command else command
-        said = self.run(AWS_URL.sub(f"http://{REMOTE}:1", command.replace(" --dry-run", "")) + " --dry-run").stdout
+        said = self.run(AWS_URL.sub(f"http://{REMOTE}:1", command.replace(" --dry-run", "")) + " --dry-run -v").stdout
         return "+".join(sorted(set(re.findall(r'"dynamodb:(\w+)"', said))))
 
     def as_aws(self, command: str) -> tuple[str, list[str]]:

@@ -71,7 +71,7 @@ class Bench:
 
     def plan(self, workload: str) -> tuple[list[str], dict[str, float]]:
         """The actions of the printed policy, and the estimate."""
-        said = subprocess.check_output([*self.command(workload, self.backend), "--dry-run"], text=True)
+        said = subprocess.check_output([*self.command(workload, self.backend), "--dry-run", "-v"], text=True)
         policy = json.loads(said[said.index("{") : said.rindex("}") + 1])
         actions = [action.removeprefix("dynamodb:") for one in policy["Statement"] for action in one["Action"]]
         found = ESTIMATE.search(said)

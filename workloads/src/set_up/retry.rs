@@ -11,7 +11,7 @@ use growler_checker::verdict::features::TRIES;
 use growler_clock::Moment;
 use parking_lot::Mutex;
 
-use crate::dynamodb::request::Request;
+use crate::dynamodb::request::{CreateTable, Request};
 use crate::dynamodb::{Client, Failure, Seen};
 use crate::set_up::error::{SetUpError, is_unsupported};
 
@@ -118,6 +118,9 @@ impl<'a> Retrier<'a> {
         }
         if self.client.nodes() > 1 && failure.error == "ResourceNotFoundException" {
             reason.push_str("; do all nodes have the same tables?");
+        }
+        if operation == CreateTable::OPERATION && failure.error == "http-404" {
+            reason.push_str("; if this server does not speak DynamoDB's API, test it through a program of yours with --client");
         }
         if is_unsupported(&failure) {
             let reason = format!("it does not support {operation} as requested: {reason}");

@@ -144,7 +144,7 @@ impl Outcome {
 
     /// What the run's faults caused, such as failovers. None without faults.
     pub(super) fn provoked(&self) -> Option<String> {
-        Some(self.test.as_ref()?.disruptions.as_ref()?.describe())
+        Some(self.test.as_ref()?.disruptions.as_ref()?.describe()).filter(|words| !words.is_empty())
     }
 
     /// The run's note on the races that did not take place, if it has one.

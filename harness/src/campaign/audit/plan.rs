@@ -189,7 +189,8 @@ impl Plan {
     ) -> anyhow::Result<(Ready, Vec<String>, Vec<String>)> {
         let (mut times, mut origin) = ((self.load, self.check), "--time gives each run");
         let mut equal = self.suite_with(times, origin, options, seed, None);
-        if equal.is_err() && self.load < FALLBACK.0 {
+        let is_too_short = equal.is_err() && self.load < FALLBACK.0;
+        if is_too_short {
             (times, origin) = (FALLBACK, "--time is too short and is exceeded: each run gets");
             equal = self.suite_with(times, origin, options, seed, None);
         }
@@ -201,7 +202,9 @@ impl Plan {
         let by_need = divided(&budget.loads(times.0));
         let is_divided = by_need.is_ok();
         let (ready, limits) = by_need.or_else(|_| divided(&vec![times.0; specs.len()]))?;
-        Ok((ready, limits, self.shortfall(&budget, (times.0, is_divided), options)))
+        let mut warnings = self.shortfall(&budget, (times.0, is_divided), options);
+        warnings.extend(is_too_short.then(|| "warning: the audit will take longer than --time".to_owned()));
+        Ok((ready, limits, warnings))
     }
 
     fn shortfall(

@@ -24,6 +24,9 @@ use crate::terminal::counted;
 pub(crate) const IN_MEMORY: &str = "if this system keeps its data only in memory, killing all nodes erased it; then set \
                                     `max-unavailable` in the cluster file to a minority";
 
+/// The longest list of goals that were not reached that a short summary shows.
+const OMISSIONS_CHARS_MAX: usize = 120;
+
 /// What a finished run recorded about its faults: the executed plan, the scenarios' report and the nodes' events.
 pub(crate) struct FaultRecord<'a> {
     pub(crate) spec: &'a TestSpec,
@@ -72,7 +75,8 @@ impl FaultRecord<'_> {
         }
 
         let mut notes = Vec::from_iter(self.failover_note());
-        notes.extend(omissions::note(&self.scenarios.omissions, self.scenarios.topology, self.spec));
+        let (omitted, details) = self.omission_note().map(shortened).unzip();
+        notes.extend(omitted);
         if self.spec.faults.script().is_some() {
             notes.extend(omissions::site_notes(&self.scenarios.sites));
         }
@@ -85,7 +89,18 @@ impl FaultRecord<'_> {
 
         let gaps = notes.into_iter().map(|text| Note::new(NoteKind::NotReached, text));
         let failed_commands = maintenance::notes(self.spec, self.log);
-        self.topology_note().into_iter().chain(gaps).chain(failed_commands).collect()
+        self.topology_note().into_iter().chain(gaps).chain(details.flatten()).chain(failed_commands).collect()
+    }
+
+    fn omission_note(&self) -> Option<String> {
+        let mut omissions = self.scenarios.omissions.clone();
+        // Other scenarios kill all nodes too, so the bare name would contradict the count of full restarts.
+        if self.spec.faults.script().is_none() && !self.full_restarts().is_empty() {
+            for omission in omissions.iter_mut().filter(|omission| omission.goal == "full-restart") {
+                "the scenario full-restart as a whole".clone_into(&mut omission.goal);
+            }
+        }
+        omissions::note(&omissions, self.scenarios.topology, self.spec)
     }
 
     fn failovers(&self) -> Option<u64> {
@@ -198,6 +213,15 @@ impl FaultRecord<'_> {
     }
 }
 
+/// The note on the goals that were not reached, as a short summary shows it. A long list becomes a detail.
+fn shortened(note: String) -> (String, Option<Note>) {
+    if note.chars().count() <= OMISSIONS_CHARS_MAX {
+        return (note, None);
+    }
+    let short = "not reached: some goals of the scenarios (see -v or the report)";
+    (short.to_owned(), Some(Note::new(NoteKind::Detail, note)))
+}
+
 /// Whether a scenario was completed, or ended early after one of its faults had taken effect. One that was refused, or hit a
 /// follower in place of the leader, does not count.
 fn has_taken_effect(scenario: &Scenario, plan: &Plan) -> bool {
@@ -221,6 +245,17 @@ mod tests {
     use serde_json::{from_value, json};
 
     use super::*;
+
+    #[test]
+    fn a_long_list_of_goals_is_kept_as_a_detail() {
+        let short = "not reached: a, because the run ended first";
+        assert_eq!(shortened(short.to_owned()), (short.to_owned(), None));
+
+        let long = short.repeat(3);
+        let (shown, detail) = shortened(long.clone());
+        assert!(shown.contains("-v") && !shown.contains("because"), "{shown}");
+        assert_eq!(detail, Some(Note::new(NoteKind::Detail, long)));
+    }
 
     #[test]
     fn a_scenario_that_ended_early_counts_only_if_a_fault_of_it_took_effect() {

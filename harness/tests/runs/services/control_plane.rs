@@ -48,7 +48,7 @@ fn the_printed_clean_command_works_under_the_printed_policy() {
         let options = proxy_options(service.store.url(), &format!("--mode iam={}", actions.join("+")));
         service.runtime.block_on(Proxy::start(&options)).unwrap()
     };
-    let said = stdout(&service.test("--dry-run"));
+    let said = stdout(&service.test("--dry-run -v"));
     let policy: Value =
         serde_json::from_str(&said[said.find('{').unwrap()..=said.rfind('}').unwrap()]).unwrap();
     let actions =

@@ -39,20 +39,22 @@ pub struct Disruptions {
 }
 
 impl Disruptions {
-    /// A summary such as `9 failovers, 2 full restarts, in 14 scenarios, with a lag of up to 316 writes`.
+    /// A summary such as `9 failovers, 2 full restarts, in 14 scenarios, with up to 316 writes while a node was out`. Empty
+    /// if the faults caused none of these.
     #[must_use]
     pub fn describe(&self) -> String {
         let mut parts = Vec::from_iter(self.failovers.map(|count| counted(count, "failover")));
-        let crashes = self.describe_crashes();
-        if self.full_restarts > 0 || (parts.is_empty() && crashes.is_none()) {
+        if self.full_restarts > 0 {
             parts.push(counted(self.full_restarts, "full restart"));
         }
-        parts.extend(crashes);
+        parts.extend(self.describe_crashes());
         if self.scenarios > 0 {
-            parts.push(format!("in {}", counted(self.scenarios, "scenario")));
+            let scenarios = counted(self.scenarios, "scenario");
+            parts.push(if parts.is_empty() { scenarios } else { format!("in {scenarios}") });
         }
         if self.longest_lag > 0 {
-            parts.push(format!("with a lag of up to {}", counted(self.longest_lag, "write")));
+            // The node may hold no data, so it need not have lagged.
+            parts.push(format!("with up to {} while a node was out", counted(self.longest_lag, "write")));
         }
         parts.join(", ")
     }
@@ -192,6 +194,15 @@ mod tests {
             },
         });
         FailoverCount::since(Time(since)).of(&Vec::from_iter(log))
+    }
+
+    #[test]
+    fn a_summary_names_only_what_happened() {
+        assert_eq!(Disruptions::default().describe(), "");
+        let mut disruptions = Disruptions { scenarios: 4, longest_lag: 7, ..Disruptions::default() };
+        assert_eq!(disruptions.describe(), "4 scenarios, with up to 7 writes while a node was out");
+        disruptions.full_restarts = 1;
+        assert!(disruptions.describe().starts_with("1 full restart, in 4 scenarios"));
     }
 
     #[test]
