@@ -22,7 +22,7 @@ const EXAMPLE_CHARS_MAX: usize = 236;
 /// of each gets the `cause`, and the others get `same_cause_as`.
 ///
 /// Cases have one cause if they have the same anomaly, and the same sentence describes them. The cases of one finding all get
-/// the sentence of the clearest.
+/// the sentence of the clearest. Warnings have no such finding, so those of one name are one cause.
 pub(super) fn group(new: &mut Vec<Change>, evaluation: &Evaluation) {
     let failures: BTreeMap<_, _> =
         case_outcomes(evaluation).filter_map(|case| Some((&case.id, failure_of(case)?))).collect();
@@ -39,8 +39,11 @@ pub(super) fn group(new: &mut Vec<Change>, evaluation: &Evaluation) {
     let examples: BTreeMap<_, _> = by_finding.iter().map(|(key, cases)| (*key, clearest(cases))).collect();
     let sentence = |change: &Change| {
         let failure = failure(change)?;
-        let shared = examples.get(&(&failure.group, &failure.signature.primary.name)).copied().flatten();
-        shared.or(failure.finding.as_ref()).and_then(sentence_of)
+        examples
+            .get(&(&failure.group, &failure.signature.primary.name))
+            .copied()
+            .flatten()
+            .and_then(sentence_of)
     };
 
     let groups = grouped(new.drain(..).map(|change| ((change.name.clone(), sentence(&change)), change)));
