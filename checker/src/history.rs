@@ -23,7 +23,7 @@ pub(crate) mod version_index;
 
 pub use builder::HistoryBuilder;
 pub use completions::{has_only_completions, with_invocations};
-pub use event::{Consistency, Event, EventType, Extra, Process};
+pub use event::{CarriedWrite, Consistency, Event, EventType, Extra, Process};
 pub use fields::context::CausalContext;
 pub use fields::key::Key;
 pub use fields::lazy_value::LazyValue;

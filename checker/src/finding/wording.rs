@@ -14,6 +14,9 @@ const LETTERS: usize = 60;
 /// When an operation was invoked and completed, in parentheses: `(0.951 s to 0.953 s)`. Uses event indexes if the history is not
 /// `timed`, that is, has no usable times.
 pub(crate) fn when(operation: &Operation<'_>, timed: bool) -> String {
+    if let Some(write) = operation.carried() {
+        return format!("(acknowledged at {})", clipped(&write.acknowledged));
+    }
     let start = operation.invocation;
     match operation.completion {
         Some(end) if timed => format!("({} to {})", seconds(start.time), seconds(end.time)),
@@ -23,9 +26,12 @@ pub(crate) fn when(operation: &Operation<'_>, timed: bool) -> String {
     }
 }
 
-/// Names the invoker of an operation: `client 3`, else `process 3`, or `someone` for the nemesis.
+/// Names the invoker of an operation: `client 3`, else `process 3`, or `someone` for the nemesis. A carried write has `window 2`.
 #[must_use]
 pub fn who(operation: &Operation<'_>) -> String {
+    if let Some(write) = operation.carried() {
+        return format!("window {}", write.window);
+    }
     match (operation.invocation.client, operation.session()) {
         (Some(client), _) => format!("client {client}"),
         (None, Some(process)) => format!("process {process}"),

@@ -202,6 +202,19 @@ pub struct Extra {
     pub siblings: Option<u64>,
     /// The store's region.
     pub region: Option<Name>,
+    /// On an invocation: the operation was not sent in this run, but repeats an earlier write.
+    pub carried: Option<Box<CarriedWrite>>,
+}
+
+/// When a write that an earlier window of a watch made was acknowledged. The times of the events that repeat it say nothing.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct CarriedWrite {
+    /// The number of that window.
+    pub window: u64,
+    /// The date and time, for display: `2026-11-21 03:04:05.678 UTC`.
+    pub acknowledged: String,
+    /// The time from then until the events that repeat it, in nanoseconds.
+    pub age_ns: u64,
 }
 
 impl Extra {
@@ -215,6 +228,7 @@ impl Extra {
         timestamp: None,
         siblings: None,
         region: None,
+        carried: None,
     };
 }
 

@@ -60,6 +60,7 @@ impl Serialize for Event {
             "timestamp": extra.timestamp,
             "siblings": extra.siblings,
             "region": extra.region,
+            "carried": extra.carried,
             "api": observation.map(|observation| observation.api),
             "calls": observation.and_then(|observation| observation.calls.as_deref()),
         }
@@ -155,6 +156,7 @@ enum Field {
     Timestamp,
     Siblings,
     Region,
+    Carried,
     Api,
     Calls,
     /// Jepsen's spelling of `"via": "final"`.
@@ -230,6 +232,10 @@ impl Draft {
             }
             Field::Siblings => self.extra().siblings = map.next_value()?,
             Field::Region => self.extra().region = map.next_value_seed(Maybe(Text(names)))?,
+            // Another tool's history may have a field of this name.
+            Field::Carried => {
+                self.extra().carried = json(map, names)?.and_then(|value| serde_json::from_value(value).ok());
+            }
             Field::Api => self.api = map.next_value_seed(Json(&mut names.room))?,
             Field::Calls => self.calls = map.next_value()?,
             Field::Final => self.is_final = map.next_value_seed(Json(&mut names.room))? == true,
@@ -321,7 +327,7 @@ mod tests {
             r#""observed":null,"error":["condition-failed",1.5],"consistency":"eventual","via":"get","#,
             r#""node":"n1","partition":"p2","intended":8,"token":"t-1","attempt":2,"version":[1,2,3],"#,
             r#""context":{"a":[]},"sent":{"a":3},"timestamp":-4,"siblings":2,"region":"eu","#,
-            r#""api":"PutItem","calls":{"list":[]}}"#
+            r#""carried":{"window":1,"acknowledged":"noon","age_ns":5},"api":"PutItem","calls":{"list":[]}}"#
         );
         let least = r#"{"index":0,"time":0,"process":"nemesis","type":"info","f":"kill","value":null}"#;
         for line in [whole, least] {

@@ -12,7 +12,7 @@ use rustc_hash::FxHashMap;
 use serde_json::Value;
 
 use super::payload::{CustomCall, is_argument};
-use super::{Consistency, Event, EventType, Key, LazyValue, Number};
+use super::{CarriedWrite, Consistency, Event, EventType, Key, LazyValue, Number};
 use crate::collections::ids::{IdVec, ids};
 
 /// What is known of an operation once the history has ended.
@@ -249,6 +249,12 @@ impl<'h> Operation<'h> {
     /// Whether this read only states a bank's initial balances, and so is not a response from the system.
     pub(crate) fn is_initial(&self) -> bool {
         self.invocation.node.as_deref() == Some(INITIAL_NODE)
+    }
+
+    /// When it was really acknowledged, if it repeats a write of an earlier window of a watch.
+    #[must_use]
+    pub fn carried(&self) -> Option<&'h CarriedWrite> {
+        self.invocation.extra().carried.as_deref()
     }
 
     /// The node that the request was sent to, from either event.

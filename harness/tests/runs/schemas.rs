@@ -237,6 +237,7 @@ fn the_schema_of_a_line_has_every_field_of_an_event() {
         sent: Some(json!({"n1/1": 1}).into()),
         siblings: Some(2),
         region: Some("eu".into()),
+        carried: serde_json::from_value(json!({"window": 1, "acknowledged": "noon", "age_ns": 5})).unwrap(),
     };
     let call = Call::new("BatchWriteItem", json!({"RequestItems": {}}), json!({}), None);
     let observation = observe(&call::Schema::new(Layout::Expiring, ""), vec![call], false, |_, _| ());

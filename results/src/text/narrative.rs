@@ -87,9 +87,9 @@ impl Story<'_> {
 }
 
 impl Step<'_> {
-    /// The time of the operation's invocation, as text in seconds: `4.100 s`.
+    /// The time of the operation's invocation, as text in seconds: `4.100 s`. A carried write has none in this run.
     pub(crate) fn time(&self) -> String {
-        seconds(self.op.start_ns())
+        if self.op.carried().is_some() { "earlier".to_owned() } else { seconds(self.op.start_ns()) }
     }
 
     /// Describes the operation and its outcome: `client 4 wrote 17 to k7 through n1: ok after 3.1 ms`.

@@ -13,6 +13,17 @@ pub(crate) fn seconds(ns: u64) -> String {
     format!("{}.{:03} s", ms / 1000, ms % 1000)
 }
 
+/// A duration that may be weeks: like [`duration`] below a minute, and then `2 min 57 s`, `3 h 0 min`, `12 d 4 h`.
+pub(crate) fn long_duration(ns: u64) -> String {
+    const UNITS: [(u64, &str); 4] = [(86_400, "d"), (3_600, "h"), (60, "min"), (1, "s")];
+
+    let seconds = ns / 1_000_000_000;
+    if let Some(&[(large, one), (small, other)]) = UNITS.windows(2).find(|pair| seconds >= pair[0].0) {
+        return format!("{} {one} {} {other}", seconds / large, seconds % large / small);
+    }
+    duration(ns)
+}
+
 /// A duration to three digits, in a suitable unit: `340 µs`, `3.41 ms`, `12.0 s`.
 pub(crate) fn duration(ns: u64) -> String {
     let (value, unit) = match ns {
@@ -164,6 +175,8 @@ mod tests {
         assert_eq!(seconds(12_031_999_999), "12.031 s");
         let lengths = [0, 340_000, 3_412_000, 99_960_000, 12_000_000_000].map(duration);
         assert_eq!(lengths, ["0 s", "340 µs", "3.41 ms", "100 ms", "12.0 s"]);
+        let long = [59, 177, 10_800, 1_051_300].map(|seconds| long_duration(seconds * 1_000_000_000));
+        assert_eq!(long, ["59.0 s", "2 min 57 s", "3 h 0 min", "12 d 4 h"]);
         assert_eq!(count(1_061_233), "1\u{202f}061\u{202f}233");
         assert_eq!([share(2, 2), share(99_999, 100_000), share(0, 0)], ["100 %", "99.99 %", "–"]);
         assert_eq!(join_and(&["a", "b", "c"], "and"), "a, b and c");

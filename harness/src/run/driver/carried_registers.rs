@@ -3,8 +3,9 @@
 //! A *window* is one of the consecutive runs of a *watch* (`growler watch`).
 //!
 //! Each register is written once, under a key that is never used again, and is carried only if that write was acknowledged. So
-//! no late write can change it. Every later window's history begins with a copy of that write, and the ordinary checks verify
-//! the reads. A register that is no longer carried is *retired*.
+//! no late write can change it. Every later window's history begins with a copy of that write, which says when it was
+//! acknowledged, and the ordinary checks verify the reads.
+//! A register that is no longer carried is *retired*.
 //!
 //! Slot `i` gets a new key every `2^(i+1)` windows, so the keys have a wide range of ages. For example, slot 0 is
 //! replaced after windows 1, 3, 5, …, slot 1 after windows 2, 6, 10, …, and slot 2 after windows 4, 12, 20, ….
@@ -12,11 +13,13 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use growler_checker::history::{Event, EventType, Key};
+use growler_checker::history::{CarriedWrite, Event, EventType, Key};
 use growler_workloads::generator::{FinalReads, invocation};
 use growler_workloads::workload::{Checkpoint, Context, Disturbance, Generator, Invocation, Next};
 use parking_lot::Mutex;
 use serde_json::Value;
+
+use crate::clock::nanoseconds;
 
 /// The prefix of the keys of carried registers.
 pub(crate) const PREFIX: &str = "carried-";
@@ -68,34 +71,26 @@ impl Carried {
         Self { slots: vec![None; keys], cursor: 0, written: 0, window: 0, retired: Vec::new() }
     }
 
-    /// Begins a window, and returns the acknowledged writes that its history begins with.
-    pub(crate) fn begin(&mut self, window: u64) -> Vec<Invocation> {
+    /// Begins a window, and returns the acknowledged writes that its history begins with, each with its real time.
+    pub(crate) fn begin(&mut self, window: u64) -> Vec<(Invocation, CarriedWrite)> {
         self.window = window;
-        self.slots.iter().flatten().map(Register::write).collect()
+        let repeated = |register: &Register| {
+            let (window, time) = register.acknowledged?;
+            let age = Duration::try_from(jiff::Timestamp::now().duration_since(time)).unwrap_or_default();
+            let acknowledged = time.strftime("%Y-%m-%d %H:%M:%S%.3f UTC").to_string();
+            Some((register.write(), CarriedWrite { window, acknowledged, age_ns: nanoseconds(age) }))
+        };
+        self.slots.iter().flatten().filter_map(repeated).collect()
     }
 
     /// Ends a window, and retires the registers that are due for replacement, were never acknowledged, or were read
-    /// with a wrong value. Returns a note on each wrong one that an earlier window wrote.
-    pub(crate) fn end(&mut self) -> Vec<String> {
+    /// with a wrong value.
+    pub(crate) fn end(&mut self) {
         let oldest = self.window.trailing_zeros() as usize;
-        let mut notes = Vec::new();
         for (at, slot) in self.slots.iter_mut().enumerate() {
-            let Some(old) = slot.take_if(|old| at == oldest || old.differed || old.acknowledged.is_none())
-            else {
-                continue;
-            };
-            if let Some((window, time)) =
-                old.acknowledged.filter(|(window, _)| old.differed && *window < self.window)
-            {
-                notes.push(format!(
-                    "the write of {} to {} was acknowledged at {time:.3}, in window {window}; this history repeats \
-                     it at its start",
-                    old.value, old.key
-                ));
-            }
-            self.retired.push(old.key.to_string());
+            let old = slot.take_if(|old| at == oldest || old.differed || old.acknowledged.is_none());
+            self.retired.extend(old.map(|old| old.key.to_string()));
         }
-        notes
     }
 
     /// Retires every register, at the end of the watch.
@@ -262,15 +257,16 @@ mod tests {
         for kind in [EventType::Ok, EventType::Info, EventType::Ok] {
             complete(&mut carried, kind, None);
         }
-        assert!(carried.end().is_empty());
+        carried.end();
         assert_eq!(carried.retired, ["carried-1", "carried-2"]);
-        assert_eq!(carried.begin(2)[0].key, Some("carried-3".into()));
+        let (write, original) = carried.begin(2).remove(0);
+        assert_eq!((write.key, original.window), (Some("carried-3".into()), 1));
         for (kind, value) in
             [(EventType::Fail, None), (EventType::Fail, None), (EventType::Ok, Some(Value::Null))]
         {
             complete(&mut carried, kind, value);
         }
-        assert!(carried.end()[0].contains("carried-3 was acknowledged"));
+        carried.end();
         assert!(carried.begin(3).is_empty());
     }
 }

@@ -3,9 +3,9 @@
 //! They are in the history, and are checked like other operations. An extra client sends them, and ends before the load
 //! begins. Coverage does not count them.
 
-use growler_checker::history::{Event, EventType, Name, Process};
+use growler_checker::history::{CarriedWrite, Event, EventType, Name, Process};
 use growler_results::history::Recorder;
-use growler_workloads::dynamodb::exchange;
+use growler_workloads::dynamodb::{Answer, Outcome, exchange};
 use growler_workloads::workload::{Completion, Invocation, Journal};
 use parking_lot::Mutex;
 
@@ -56,6 +56,15 @@ impl Probing {
     /// Takes the events that were recorded so far.
     pub(crate) fn take_events(&self) -> Vec<Event> {
         std::mem::take(&mut *self.events.lock())
+    }
+
+    /// Records a write that an earlier window of a watch made, without sending it. It names no node, since none was asked.
+    pub(crate) fn repeat(&self, write: &Invocation, carried: CarriedWrite) {
+        let mut event = invoked(write, self.processes.lock().take(), self.concurrency, None);
+        event.extra_mut().carried = Some(Box::new(carried));
+        self.open.lock().push(self.record(event));
+        let outcome = Outcome::Ok(write.value.clone());
+        self.end(&Answer { outcome, partition: None, versioning: None }.completion(write));
     }
 
     fn record(&self, event: Event) -> Event {

@@ -19,6 +19,10 @@ pub(super) struct Sentences {
 impl Sentences {
     pub(super) fn of(self, op: &Operation<'_>) -> String {
         let action = Action::of(op);
+        if let Some(write) = op.carried() {
+            let (request, time) = (self.request(op, &action), self.name(&write.acknowledged));
+            return format!("window {} {request}: acknowledged at {time}", write.window);
+        }
         let who = op.invocation.session().map_or_else(|| "someone".to_owned(), |s| format!("client {s}"));
         let through = op.node().map(|n| format!(" through {n}")).unwrap_or_default();
         let region = op.invocation.extra().region.as_ref().map(|r| format!(" in {r}")).unwrap_or_default();

@@ -173,7 +173,8 @@ struct StepRow {
     index: u64,
     /// Whether this is the page's first row for the operation, which gets its anchor.
     first: bool,
-    start_ns: u64,
+    /// None for a carried write.
+    start_ns: Option<u64>,
     sentence: String,
     /// Why it is shown, if it is not part of the proof.
     purpose: Option<String>,
@@ -430,7 +431,7 @@ fn step_row(story: &Story<'_>, step: &Step<'_>, seen: &mut BTreeSet<u64>) -> Ste
     StepRow {
         index,
         first: seen.insert(index),
-        start_ns: step.op.start_ns(),
+        start_ns: step.op.carried().is_none().then(|| step.op.start_ns()),
         sentence: step.sentence(),
         purpose: story.purpose(step),
         outcome: step.op.outcome().name(),

@@ -242,6 +242,7 @@ fn lanes(story: &Story<'_>, label: Label) -> (Vec<String>, Vec<(usize, Bar)>) {
         {
             let op = &step.op;
             let client = op.session().map_or_else(|| "nemesis".to_owned(), |s| format!("client {s}"));
+            let client = op.carried().map_or(client, |write| format!("window {}", write.window));
             let detail = call::detail(op, with_keys);
             let own_client = if own_lane { client.clone() } else { String::new() };
             let (name, detail) = match detail {
@@ -337,6 +338,13 @@ fn x_positions(
     (positions, end)
 }
 
+impl Mark {
+    /// Whether it belongs to a write of an earlier window, which has no time in this run.
+    fn is_carried(self, story: &Story<'_>) -> bool {
+        matches!(self, Self::Start(i) | Self::End(i) if story.steps[i].op.carried().is_some())
+    }
+}
+
 /// The starts and ends of the story's operations in history order, each with its time in nanoseconds. The start and end
 /// of a fault are inserted by time, if they are within the story's span.
 fn marks(story: &Story<'_>, run_end_ns: u64) -> Vec<(Mark, u64)> {
@@ -376,7 +384,7 @@ fn ticks(story: &Story<'_>, positions: &[(Mark, u64, f64)], stretch: f64, end: f
     let digits = if story.span.1 - story.span.0 < 20_000_000 { 5 } else { 3 };
     let mut ticks = Vec::new();
     let mut free_from = 0.0;
-    for (_, ns, x) in positions {
+    for (_, ns, x) in positions.iter().filter(|(mark, ..)| !mark.is_carried(story)) {
         let x = x * stretch;
         let last = x + TICK > end;
         let from = if last { x - TICK } else { x };

@@ -124,7 +124,11 @@ fn only_writer<'h>(contents: &Contents<'h>, read: &Operation<'h>) -> Option<&'h 
 }
 
 fn start(op: &Operation<'_>, has_times: bool) -> String {
-    if has_times { seconds(op.start_ns()) } else { format!("event {}", op.index) }
+    match op.carried() {
+        Some(_) => "earlier".to_owned(),
+        None if has_times => seconds(op.start_ns()),
+        None => format!("event {}", op.index),
+    }
 }
 
 /// The node that the operation went through, after its region if it has one. Empty if neither is known.
@@ -144,6 +148,9 @@ fn needs_key(op: &Operation<'_>, anomaly: &Anomaly) -> bool {
 
 /// The text of an operation's outcome. `None` for a successful read, because its label already shows its result.
 fn outcome(op: &Operation<'_>) -> Option<String> {
+    if let Some(write) = op.carried() {
+        return Some(format!("acknowledged at {}", clipped(&write.acknowledged)));
+    }
     let error = op.completion.and_then(|end| end.error_name()).map(|name| format!(" ({})", clipped(name)));
     let error = error.unwrap_or_default();
     Some(match (op.outcome(), op.observed()) {

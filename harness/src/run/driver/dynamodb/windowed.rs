@@ -14,9 +14,9 @@ use growler_clock::Moment;
 use growler_nemesis::cluster::Cluster;
 use growler_results::verdict::errors::RequestError;
 use growler_results::verdict::node_events::Round;
-use growler_workloads::dynamodb::{Answer, CAP_REACHED, CapReached, Outcome, exchange};
+use growler_workloads::dynamodb::{CAP_REACHED, CapReached, exchange};
 use growler_workloads::set_up::error::SetUpError;
-use growler_workloads::workload::{Completion, Executor, Generator, Invocation, Journal, Sender, Service};
+use growler_workloads::workload::{Completion, Executor, Generator, Invocation, Sender, Service};
 use serde_json::Value;
 
 use super::tear_down::TEAR_DOWN;
@@ -54,10 +54,8 @@ impl Windowed {
     async fn prepare(&mut self) -> Result<Prepared, SetUpError> {
         let DynamoDb { spec, workload, client, tracker, journal, exchanges, .. } = &mut self.inner;
         let workload = Arc::get_mut(workload).expect("no executor is opened before the set-up");
-        for write in self.tenancy.carried.lock().begin(self.number) {
-            let outcome = Outcome::Ok(write.value.clone());
-            journal.begin(&write);
-            journal.end(&Answer { outcome, partition: None, versioning: None }.completion(&write));
+        for (write, carried) in self.tenancy.carried.lock().begin(self.number) {
+            journal.repeat(&write, carried);
         }
         let client = &*client;
         let set_up = exchange::capturing(async {
@@ -156,8 +154,8 @@ impl Driver for Windowed {
         clients.caps().begin_clean_up();
         self.tenancy.health.expect_failures(false);
         self.tenancy.steer(client);
-        let mut notes = self.tenancy.carried.lock().end();
-        notes.extend(self.tenancy.retire(workload.clone()));
+        self.tenancy.carried.lock().end();
+        let mut notes = Vec::from_iter(self.tenancy.retire(workload.clone()));
         if !self.tenancy.health.are_writes_failing() {
             let why = tokio::select! {
                 biased;

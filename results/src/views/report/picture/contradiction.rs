@@ -70,6 +70,10 @@ fn precedes(one: &Operation<'_>, other: &Operation<'_>) -> bool {
 
 /// How long before `other` began `one` completed: `1.20 s earlier`, or just `earlier` in a history without times.
 fn earlier(one: &Operation<'_>, other: &Operation<'_>) -> String {
+    if let Some(write) = one.carried() {
+        let ns = write.age_ns.saturating_add(other.start_ns().saturating_sub(one.start_ns()));
+        return format!("{} earlier, in window {}", crate::text::words::long_duration(ns), write.window);
+    }
     let pause = one.end_ns().and_then(|end| other.start_ns().checked_sub(end)).filter(|&ns| ns > 0);
     pause.map_or_else(|| "earlier".to_owned(), |ns| format!("{} earlier", duration(ns)))
 }
@@ -91,6 +95,9 @@ fn showed(op: &Operation<'_>, value: &Value) -> String {
 }
 
 fn client(op: &Operation<'_>) -> String {
+    if let Some(write) = op.carried() {
+        return format!("window {}", write.window);
+    }
     op.session().map_or_else(|| "another client".to_owned(), |client| format!("client {client}"))
 }
 

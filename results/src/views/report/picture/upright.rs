@@ -24,7 +24,7 @@ struct Entry {
     column: usize,
     first_row: usize,
     last_row: usize,
-    /// None for a fault that began before the picture.
+    /// None for a fault that began before the picture, and for a carried write.
     start_ns: Option<u64>,
     /// None if it lasts beyond the picture.
     end_ns: Option<u64>,
@@ -43,7 +43,7 @@ pub(super) fn lay_out(story: &Story<'_>, marks: &[(Mark, u64)]) -> Upright {
     let position = |wanted: Mark| marks.iter().position(|(mark, _)| *mark == wanted);
     let earlier_faults = (0..story.faults.len()).filter(|&i| position(Mark::FaultStart(i)).is_none());
     let mut rows: Vec<_> = earlier_faults.map(|i| (Mark::FaultStart(i), None)).collect();
-    rows.extend(marks.iter().map(|&(mark, ns)| (mark, Some(ns))));
+    rows.extend(marks.iter().map(|&(mark, ns)| (mark, (!mark.is_carried(story)).then_some(ns))));
 
     let mut busy_until = Vec::new();
     let mut entries = Vec::new();
