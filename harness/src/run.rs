@@ -234,7 +234,9 @@ impl Run {
             Self::new(spec, test, folder, Surroundings { connector, clock, interrupt, progress, node_log })
                 .environment()?;
 
-        let Self { spec, folder, progress, test, .. } = &mut run;
+        let Self { spec, folder, progress, test, reasons, .. } = &mut run;
+        let kept = spec.target.cluster().map_or(Ok(()), |file| folder.write_cluster(&file.redacted_copy()));
+        reasons.extend(kept.err().map(|e| Reason::environment(e.to_string())));
         progress.say(&format!("run {}, seed {}", folder.path().display(), spec.seeds.root()));
         test.notes
             .extend(spec.faults.warnings.iter().cloned().chain(folder.latest_elsewhere()).map(Note::remark));

@@ -20,6 +20,7 @@ pub(crate) mod hint;
 mod names;
 mod objectives;
 mod options;
+pub(crate) mod origin;
 mod plan_file;
 mod planted_bugs;
 mod regions;

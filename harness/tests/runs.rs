@@ -12,6 +12,7 @@ mod cases;
 mod clean;
 mod cluster_files;
 mod clusters;
+mod colleagues;
 mod compare;
 mod completions;
 mod compose;

@@ -11,6 +11,7 @@
 mod agent;
 mod compose;
 mod condition;
+mod copy;
 mod defaults;
 mod maintenance;
 mod membership;
@@ -63,6 +64,10 @@ pub(crate) const CLIENT: &str = "client";
 #[derive(Debug, Clone)]
 pub(crate) struct ClusterFile {
     pub(crate) path: PathBuf,
+    /// The same as `path`, except for a run's [`copy`], which acts as if it were where its original belongs.
+    pub(crate) home: PathBuf,
+    /// The file as it is written, with its secrets.
+    pub(crate) document: serde_json::Value,
     pub(crate) name: String,
     pub(crate) vars: Vars,
     pub(crate) compose: Option<ComposeFile>,
@@ -266,6 +271,11 @@ impl Text<'_> {
         Ok(Some(text.into_inner()))
     }
 
+    /// The command of the key `client`, rendered with `vars`.
+    fn client(&self, command: &Spanned<String>, vars: &Vars) -> anyhow::Result<String> {
+        vars.fill_client(command.get_ref()).with_context(|| format!("{}: client", self.at(command)))
+    }
+
     /// Checks that the probe of the key `what` is valid with a node's `variables`, and returns it. `has_log` means that
     /// growler keeps the node's log.
     fn condition(
@@ -322,7 +332,9 @@ impl ClusterFile {
             bail!("{}: no [nodes.NAME] section: a cluster needs at least one node", text.name);
         }
         let vars = written.vars.clone().with(vars).with_context(|| text.name.clone())?;
-        vars.register_secrets(text.text);
+        let document: serde_json::Value = toml::from_str(text.text).unwrap_or_default();
+        vars.register_secrets(&document);
+        let home = copy::home(path, text.text, &document, &vars)?;
         let has_compose = written.compose.is_some();
         let example = |index, ports: &Ports| match Variables::example(&names, index, ports, &vars) {
             example if has_compose => example.in_project("project"),
@@ -332,7 +344,7 @@ impl ClusterFile {
         let nodes = written.nodes(&text, example)?;
         let defaults = written.default_mechanisms(&nodes);
         let mechanisms = [written.mechanisms(&text, &nodes)?, defaults.clone()].concat();
-        let compose = written.compose_file(path, &nodes)?;
+        let compose = written.compose_file(&home, &nodes)?;
         let first = example(0, &Ports::new());
         written.check_tear_down(&text)?;
         written.check_faults(&text, &nodes, example)?;
@@ -347,13 +359,12 @@ impl ClusterFile {
         }
         // By default, take down only a minority of nodes that growler does not run, since somebody else may depend on them.
         let most = if has_compose || are_processes(&nodes) { nodes.len() } else { (founders - 1) / 2 };
-        let stem = path.file_stem().map(|stem| stem.to_string_lossy().into_owned());
-        let client = written.client.map(|command| {
-            let at = format!("{}: client", text.at(&command));
-            vars.fill_client(command.get_ref()).context(at)
-        });
+        let stem = home.file_stem().map(|stem| stem.to_string_lossy().into_owned());
+        let client = written.client.map(|command| text.client(&command, &vars));
         let mut file = Self {
             path: path.to_owned(),
+            home,
+            document,
             compose,
             name: written.name.or(stem).unwrap_or_else(|| "cluster".to_owned()),
             failover: written.failover.unwrap_or(FAILOVER),
@@ -395,7 +406,7 @@ impl ClusterFile {
 
     /// The directory of the cluster file, in which its commands run.
     pub(crate) fn folder(&self) -> &Path {
-        self.path.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."))
+        self.home.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."))
     }
 
     /// Whether growler owns the nodes: they are all processes or Compose services, which it creates for one run, so that nobody

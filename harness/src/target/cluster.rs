@@ -386,7 +386,7 @@ async fn open_runner(
 ) -> anyhow::Result<CommandRunner> {
     // The custom faults of a stack name its containers, and end with them.
     let outlives = !file.is_ours() || (!file.faults.is_empty() && file.compose.is_none());
-    let journal = outlives.then(|| Journal::open(&file.path)).transpose()?;
+    let journal = outlives.then(|| Journal::open(&file.home)).transpose()?;
     let runner = CommandRunner::new(file, node_variables, journal.unwrap_or_default(), Arc::new(shell));
     let unhealed = runner.heal_inherited().await.unhealed;
     anyhow::ensure!(unhealed.is_empty(), "an earlier run left faults: {}", unhealed.join("; "));

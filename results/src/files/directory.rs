@@ -73,6 +73,7 @@ impl Kind {
                 "history.jsonl",
                 "history.jsonl.zst",
                 "plan.json",
+                "cluster.toml",
                 "results.json",
                 "exchanges.json",
                 "diagnostics.json",

@@ -221,6 +221,20 @@ impl RunFolder {
         self.path.join("plan.json")
     }
 
+    /// The path of the redacted copy of the run's cluster file.
+    #[must_use]
+    pub fn cluster_toml(&self) -> PathBuf {
+        self.path.join("cluster.toml")
+    }
+
+    /// Writes that copy.
+    ///
+    /// # Errors
+    /// [`RunError::Io`] when it cannot be written.
+    pub fn write_cluster(&self, text: &str) -> Result<(), RunError> {
+        self.write_bytes(&self.cluster_toml(), text.as_bytes())
+    }
+
     /// The path of the HTML report.
     #[must_use]
     pub fn index_html(&self) -> PathBuf {

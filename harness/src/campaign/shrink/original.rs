@@ -28,6 +28,7 @@ use serde_json::Value;
 use super::candidate::{Candidate, select};
 use super::rate::FailureRate;
 use crate::error::{Blame, CommandError};
+use crate::spec::origin::Origin;
 use crate::spec::{Arguments, LONGEST, TestSpec, WRONG_UNIT_NS, What};
 use crate::terminal::{say, warn};
 
@@ -72,6 +73,17 @@ pub(crate) struct Source {
 }
 
 impl Source {
+    /// Applies `--without`.
+    fn leave_out(&self, arguments: &mut Arguments) -> anyhow::Result<()> {
+        for name in self.without.iter().map(|name| name.trim_start_matches('-')) {
+            if !arguments.has(name) {
+                bail!("--without {name}: the run was not given that option");
+            }
+            arguments.remove(name);
+        }
+        Ok(())
+    }
+
     /// Whether the overrides change only the system, and not how it is tested.
     pub(crate) fn keeps_test(&self) -> bool {
         const OF_SYSTEM: [&str; 6] = ["endpoint", "cluster", "var", "client", "bug", "set"];
@@ -146,12 +158,7 @@ impl Original {
         let is_time_given = overrides.has("time");
         let mut arguments = Arguments::recorded(&test).usage()?;
         arguments.remove("allow-remote");
-        for name in source.without.iter().map(|name| name.trim_start_matches('-')) {
-            if !arguments.has(name) {
-                return Err(anyhow!("--without {name}: the run was not given that option")).usage();
-            }
-            arguments.remove(name);
-        }
+        source.leave_out(&mut arguments).usage()?;
         if !["workload", "cluster", "endpoint"].iter().any(|name| overrides.has(name)) {
             keep_maintenance(&mut arguments, &test);
         }
@@ -161,13 +168,14 @@ impl Original {
             arguments.set("faults", &"none");
         }
         check_secrets(&arguments, &test).usage()?;
-        locate_files(&mut arguments, &test, folder.path());
+        locate_files(&mut arguments, &test, &folder);
         check_commands(&arguments, source.allow_commands).usage()?;
         arguments.extend(overrides);
         if source.allow_remote && (arguments.has("endpoint") || arguments.has("cluster")) {
             arguments.enable("allow-remote");
         }
         let spec = TestSpec::of(&arguments.options().usage()?)?;
+        note_changed_cluster(&spec, &folder);
         if arguments.has("allow-remote") {
             say("note: every run may cost money, and the caps apply to each run separately");
         }
@@ -336,25 +344,38 @@ fn check_secrets(arguments: &Arguments, test: &TestFile) -> anyhow::Result<()> {
     }
 }
 
-/// Makes the recorded relative paths and commands independent of the working directory.
-fn locate_files(arguments: &mut Arguments, test: &TestFile, run: &Path) {
-    let here = std::env::current_dir().unwrap_or_default();
-    let then = test.host.get("directory").and_then(Value::as_str).map(Path::new).filter(|path| path.is_dir());
-    let run = here.join(run);
+/// Points the recorded paths and commands at this checkout. A cluster file that is not found gives way to the run's copy.
+fn locate_files(arguments: &mut Arguments, test: &TestFile, run: &RunFolder) {
+    let origin = Origin::of(test, run.path());
     for name in arguments.paths() {
         let Some(file) = arguments.get(name) else { continue };
-        // The directory may be unrecorded or gone, but runs are usually stored below it.
-        let directories = then.into_iter().chain([&*here]).chain(run.ancestors());
-        if let Some(found) = directories.map(|directory| directory.join(file)).find(|path| path.is_file()) {
+        let found = origin.places(Path::new(file)).into_iter().find(|path| path.is_file());
+        if let Some(found) = found.or_else(|| cluster_copy(run).filter(|_| name == "cluster")) {
             arguments.set(name, &found.display());
         }
     }
     for name in ["client", "model-command"] {
-        let Some((directory, command)) = then.filter(|then| *then != here).zip(arguments.get(name)) else {
-            continue;
-        };
+        let Some((directory, command)) = origin.other_directory().zip(arguments.get(name)) else { continue };
         let directory = single_quoted(&directory.to_string_lossy());
         arguments.set(name, &format!("cd {directory} || exit; {command}"));
+    }
+}
+
+/// The absolute path of the run's copy of its cluster file. A link does not count, since it could lead to any file.
+fn cluster_copy(run: &RunFolder) -> Option<PathBuf> {
+    let path = std::path::absolute(run.cluster_toml()).ok()?;
+    path.symlink_metadata().is_ok_and(|found| found.is_file()).then_some(path)
+}
+
+/// Says so if the cluster file that was found is not the one that the run had.
+fn note_changed_cluster(spec: &TestSpec, run: &RunFolder) {
+    if let Some((file, copy)) = spec.target.cluster().zip(cluster_copy(run))
+        && file.differs_from(&copy)
+    {
+        let (file, copy) = (file.path.display(), copy.display());
+        say(&format!(
+            "note: {file} differs from the run's cluster file; to use that, add: -- --cluster {copy}"
+        ));
     }
 }
 

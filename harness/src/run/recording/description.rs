@@ -8,7 +8,9 @@ use std::time::Duration;
 use growler_results::files::test_file::{Program, TestFile, Timings, without_output};
 use serde_json::{Map, Value, json};
 
-use crate::spec::{ORDERED_WRITES, PLAN_SCENARIOS, TestSpec, UserClient, stored, stored_text};
+use crate::spec::{
+    ClusterFile, ORDERED_WRITES, PLAN_SCENARIOS, TestSpec, UserClient, origin, stored, stored_text,
+};
 
 /// The options that `test.json` omits, because they concern one invocation, not the test. `plan.json` holds the faults of
 /// `--plan`.
@@ -170,12 +172,10 @@ fn host(spec: &TestSpec) -> BTreeMap<String, Value> {
         facts.insert("kernel".to_owned(), text(name.release()));
         facts.insert("machine".to_owned(), text(name.machine()));
     }
-    // `growler replay` resolves relative paths and client commands against it.
+    // `growler replay` resolves relative paths and client commands against these.
     let has_path = spec.options.arguments().paths().iter().any(|name| !matches!(*name, "plan" | "out"));
-    if (has_path || spec.client.is_some())
-        && let Ok(directory) = std::env::current_dir()
-    {
-        facts.insert("directory".to_owned(), json!(directory.to_string_lossy()));
+    if has_path || spec.client.is_some() {
+        facts.extend(origin::facts(spec.target.cluster().and_then(ClusterFile::original)));
     }
     facts
 }

@@ -84,9 +84,9 @@ impl Vars {
         set
     }
 
-    /// Registers the secrets among these values, and in the `text` of their cluster file. A parameter of any name is a secret if
+    /// Registers the secrets among these values, and in the `document` of their cluster file. A parameter of any name is a secret if
     /// the file passes it as one, as in `--password {{ vars.login }}`.
-    pub(super) fn register_secrets(&self, text: &str) {
+    pub(super) fn register_secrets(&self, document: &serde_json::Value) {
         self.secret_set().register();
         let fill = |template: &str| {
             self.0.iter().fold(template.to_owned(), |text, (name, var)| {
@@ -94,7 +94,7 @@ impl Vars {
                 text.replace(&format!("{{{{vars.{name}}}}}"), &var.text())
             })
         };
-        register_document(&toml::from_str(text).unwrap_or_default(), &fill);
+        register_document(document, &fill);
     }
 
     /// Renders the cluster file's `client` command with `vars`.

@@ -40,7 +40,7 @@ impl OwnCluster {
         node_variables.values_mut().for_each(|variables| variables.retain(|node| !file.nodes[node].is_spare));
 
         let shell = Arc::new(Shell::new(file, scratch.path(), None));
-        let runner = CommandRunner::new(file, &node_variables, Journal::open(&file.path)?, shell);
+        let runner = CommandRunner::new(file, &node_variables, Journal::open(&file.home)?, shell);
         let mut report = runner.heal_inherited().await;
         let agents = match file.has_agents() {
             true => Some(
