@@ -66,7 +66,7 @@ pub(crate) use health::{Access, Listener, Outage, Scope};
 pub use load::{Counters, Load, Mode};
 use recording::description;
 pub(crate) use recording::description::{BUILD, arguments, storable, versions};
-pub(crate) use recording::marks::{Mark, Part, tell};
+pub(crate) use recording::marks::{Mark, Part, connect, tell};
 pub(crate) use window::{Session, Unchecked, check_window};
 
 use self::driver::{CapReached, Criteria, Tenancy};

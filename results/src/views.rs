@@ -11,3 +11,4 @@ pub mod repro;
 pub mod runs_index;
 pub mod suite;
 pub mod summary;
+pub mod watch;

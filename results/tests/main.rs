@@ -35,3 +35,4 @@ mod suite;
 mod support;
 mod table_diagrams;
 mod unexamined;
+mod watch;

@@ -5,7 +5,7 @@
 //!          | check 1  | check 2  | …      one child process at a time
 //! ```
 //!
-//! If checks are slower than windows, the load waits for them.
+//! If checks are slower than windows, the load waits for them. One [`page`] shows the whole watch.
 //!
 //! The watch continues after outages, violations (unless `--fail-fast`) and a full disk. It creates its tables again if they
 //! vanish, and reports the loss. It ends if the first set-up fails, which needs every endpoint. While a fault is unhealed,
@@ -16,6 +16,7 @@ mod budget;
 mod metrics;
 mod objectives;
 mod pace;
+mod page;
 mod reporter;
 mod retention;
 mod settings;
@@ -88,9 +89,10 @@ fn watch_in_namespaces(
         .environment()?;
     let _heartbeat = Heartbeat::start().environment()?;
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build().environment()?;
-    let reporter = Arc::new(Reporter::new(metrics, alarms));
+    let reporter = Arc::new(Reporter::new(spec, metrics, alarms));
     let serve_metrics = || listener.map_or(Ok(()), |listener| listener.serve(&reporter.metrics));
     let verdict = runtime.block_on(run(settings, &reporter, serve_metrics, start_error));
+    reporter.page.finish(verdict.as_ref().map_or_else(CommandError::verdict, |verdict| *verdict));
     reporter.alarms.finish();
     runtime.shutdown_background();
     verdict
@@ -136,6 +138,7 @@ async fn run(
     let (queue, queued) = mpsc::channel(1);
     let verdicts = Verdicts::new(settings, Arc::clone(reporter), interrupt.clone());
     let checks = tokio::spawn(verdicts.check_all(queued));
+    let page = tokio::spawn(Arc::clone(&reporter.page).keep_current());
     let beside = async { tokio::join!(session.follow_health(), reporter.keep_time(options.untested_after)) };
     let testing = async {
         once_started().environment()?;
@@ -154,6 +157,7 @@ async fn run(
         Verdict::Interrupted => Verdict::Environment,
         verdict => verdict.combine(Verdict::Environment),
     };
+    page.abort();
     match ended {
         Err(e) if verdict == Verdict::Violation => warn(&format!("growler: {}", e.describe())),
         Err(e) => return Err(e),
@@ -196,6 +200,7 @@ async fn windows(
                 return Err(e);
             }
         };
+        reporter.page.record(|timeline, now| timeline.end_window(number, now));
         let (operations, ran) = (reporter.take_operations(), window.as_ref().ok());
         let (had_load, fatal) = (ran.is_some_and(|ran| ran.had_load), ran.and_then(|ran| ran.fatal.clone()));
         ran.inspect(|ran| reporter.unhealed(&ran.unhealed));

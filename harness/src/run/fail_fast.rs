@@ -107,7 +107,7 @@ pub(crate) fn limit(spec: &TestSpec) -> Option<String> {
 pub(crate) struct Alarm {
     /// The anomaly's name so far. `None` if a register is not linearizable, since the final reads may change that name.
     kind: Option<String>,
-    key: Option<Key>,
+    pub(crate) key: Option<Key>,
     /// The name of its workload, unless that is the run's first.
     companion: Option<String>,
     /// The index of the last event that was checked.

@@ -15,13 +15,14 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use growler_checker::history::EventType;
+use growler_checker::history::{EventType, Key};
 use growler_clock::Moment;
 use growler_results::files::test_file::Outage as RecordedOutage;
 use parking_lot::Mutex;
 use tokio::sync::watch;
 
 use self::record::Record;
+use super::recording::marks::Mark;
 use crate::clock::{RunClock, nanoseconds};
 
 /// The load avoids an endpoint that has failed for this long, even if `--outage-after` is longer.
@@ -64,7 +65,7 @@ pub(crate) struct Outage {
     /// The text of its alert: what had been failing, and for how long, when the outage was detected.
     pub(crate) explanation: String,
     /// Like `explanation`, without the duration.
-    symptom: String,
+    pub(crate) symptom: String,
 }
 
 impl Outage {
@@ -91,7 +92,10 @@ pub(crate) trait Listener: Send + Sync {
     fn completed(&self, function: &str, outcome: EventType, latency: Duration);
     /// Reports a violation that was found during a window's load, and that no later event can explain. `kind` is the
     /// anomaly's name.
-    fn violation(&self, kind: &str, explanation: String);
+    fn violation(&self, kind: &str, key: Option<&Key>);
+    fn marked(&self, mark: &Mark);
+    /// Reports a request or a probe that was served now, or that was sent at `at` and has failed.
+    fn requested(&self, at: Moment, is_served: bool);
     fn outage_begins(&self, outage: &Outage);
     /// Reports the end of an outage. `is_narrowed` means that an outage of the whole system continues as outages of single
     /// endpoints.
@@ -145,12 +149,14 @@ impl Health {
     }
 
     pub(crate) fn served(&self, node: usize, access: Access) {
+        self.listener.requested(Moment::now(), true);
         self.served_at(Moment::now(), node % self.urls.len(), access);
     }
 
     /// Records the failure of a request that was sent at `sent`. That may make the load avoid the endpoint, and begin an outage.
     /// While faults are injected, it is ignored unless the endpoint was already failing persistently.
     pub(crate) fn failed(&self, node: usize, access: Access, sent: Moment, error: &str) {
+        self.listener.requested(sent, false);
         self.failed_at(Moment::now(), node % self.urls.len(), access, sent, error);
     }
 

@@ -110,8 +110,10 @@ impl Session {
         if !unhealed.is_empty() {
             run.log_failed_heal(None, Time::default(), unhealed);
         }
+        let listener = Arc::clone(&self.tenancy.health.listener);
+        listener.window_begins(number, run.folder.path());
+        self.tenancy.annotations.listen(run.folder.path(), move |mark| listener.marked(mark));
         run.write_test();
-        self.tenancy.health.listener.window_begins(number, run.folder.path());
 
         let nodes = self.system.nodes();
         let kept = run.folder.path().join("nodes");
@@ -169,6 +171,7 @@ impl Session {
 
     /// Removes the tables and stops the system. Returns notes on the data left behind, and the errors of the shutdown.
     pub(crate) async fn end(self) -> (Vec<String>, Vec<String>) {
+        self.tenancy.annotations.close();
         let tables = Vec::from_iter(self.tenancy.vacate(&self.spec, &self.interrupt).await);
         let troubles = self.system.shut_down().await;
         (tables, troubles)

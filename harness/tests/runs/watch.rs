@@ -31,6 +31,30 @@ fn wait_for_windows(out: &Path, more: usize) {
     eventually("more windows", || windows(out, "endpoint-register").len() >= count);
 }
 
+/// The page of the one watch in `out`. Empty until it is written.
+fn page(out: &Path) -> String {
+    let files = std::fs::read_dir(out.join("endpoint-register")).into_iter().flatten();
+    let mut pages =
+        files.map(|entry| entry.unwrap().path()).filter(|path| name_of(path).starts_with("watch-"));
+    pages.next().map(|path| std::fs::read_to_string(path).unwrap()).unwrap_or_default()
+}
+
+fn name_of(path: &Path) -> String {
+    path.file_name().unwrap().to_string_lossy().into_owned()
+}
+
+/// Asserts that this window's own history has the write of `key`, and that `time` is no earlier than its invocation.
+fn assert_was_acknowledged(window: &Path, key: &Value, time: &str) {
+    let history = std::fs::read_to_string(window.join("history.jsonl")).unwrap();
+    let mut events = history.lines().map(|line| serde_json::from_str::<Value>(line).unwrap());
+    let write = events.find(|event| event["key"] == *key).unwrap();
+    assert!(write["f"] == "write" && write["carried"].is_null(), "{write}");
+    let started = json(&window.join("test.json"))["timings"]["started"].take();
+    let started: jiff::Timestamp = started.as_str().unwrap().parse().unwrap();
+    let invoked = started + std::time::Duration::from_nanos(write["time"].as_u64().unwrap());
+    assert!(*invoked.strftime("%Y-%m-%d %H:%M:%S%.3f UTC").to_string() <= *time, "{invoked}, {time}");
+}
+
 fn assert_checks_alike(folder: &Path, results: &Value) {
     let output = run(&["check", folder.to_str().unwrap(), "--json"]);
     assert_eq!(&serde_json::from_slice::<Value>(&output.stdout).unwrap(), results);
@@ -71,7 +95,20 @@ fn a_write_that_vanishes_in_a_later_window_is_reported_and_old_keys_go() {
     let (folder, results) = all.iter().find(|(_, results)| results["verdict"] == "violation").unwrap();
     let anomaly = &results["checks"]["linearizable"]["anomalies"][0];
     assert!(anomaly["key"].as_str().unwrap().starts_with("carried-"), "{results:#}");
-    assert!(results["notes"].to_string().contains("was acknowledged at"), "{results:#}");
+    let history = std::fs::read_to_string(folder.join("history.jsonl")).unwrap();
+    let mut events = history.lines().map(|line| serde_json::from_str::<Value>(line).unwrap());
+    let carried = events.find(|event| event["key"] == anomaly["key"]).unwrap()["carried"].take();
+    let time = carried["acknowledged"].as_str().unwrap();
+    assert_was_acknowledged(&all[carried["window"].as_u64().unwrap() as usize - 1].0, &anomaly["key"], time);
+    let report = std::fs::read_to_string(folder.join("index.html")).unwrap();
+    assert!(report.contains(&format!(" earlier, in window {}", carried["window"])), "{carried}");
+    let page = page(out.path());
+    for text in [anomaly["explanation"].as_str().unwrap(), &report, &page] {
+        assert!(text.contains(&format!("acknowledged at {time}")), "{time}: {text}");
+    }
+    assert!(page.contains("The first finding") && page.contains(&name_of(folder)), "{page}");
+    let alarm = said.iter().find(|line| line.starts_with("ALARM")).unwrap();
+    assert!(alarm.contains(&format!("{} had a violation on key carried-", store.url())), "{alarm}");
     assert!(folder.join("exchanges.json").exists() && folder.join("index.html").exists());
     assert_checks_alike(folder, results);
 }
@@ -96,6 +133,8 @@ fn an_outage_raises_one_alarm_and_is_neither_a_pass_nor_a_violation() {
     let (status, said) = watch.wait();
     assert_eq!(code(status), 4, "{said:#?}");
     assert_eq!(said.iter().filter(|line| line.contains("endpoint-down")).count(), 1, "{said:#?}");
+    let page = page(out.path());
+    assert!(page.contains("1 outage lasted") && page.contains("<i style="), "{page}");
     assert_eq!(store.tables(), [""; 0]);
 }
 
@@ -116,6 +155,52 @@ fn a_table_that_was_deleted_is_created_again_and_its_loss_is_reported() {
     });
     watch.signal(Signal::SIGTERM);
     assert_eq!(code(watch.wait().0), 1);
+}
+
+#[test]
+#[ignore = "long"]
+fn marks_span_windows_keep_them_and_show_on_the_page_while_it_runs() {
+    let (store, out) = (Store::start(&["--nodes", "1"]), tempfile::tempdir().unwrap());
+    let options = "watch --window 1s --time 5m --rate 30 --keys 2 --concurrency 2 --timeout 30s --min-ok 1 \
+                   --min-sensitivity 0 --keep-passing 1 --no-metrics";
+    let place = ["--endpoint", store.url(), "--out", out.path().to_str().unwrap()];
+    let watch = Running::start(&options.split_whitespace().chain(place).collect::<Vec<_>>());
+    let latest = out.path().join("latest");
+    let mark = |part: &str| {
+        let output = run(&["mark", "deploy <v2>", part, "--run", latest.to_str().unwrap()]);
+        assert_eq!(code(output.status), 0, "{}", stderr(&output));
+        PathBuf::from(stdout(&output).trim().strip_prefix("recorded in the run ").unwrap())
+    };
+    let checked_after = |folder: &Path| {
+        let mut later = BTreeSet::new();
+        eventually("three more windows", || {
+            let entries =
+                std::fs::read_dir(folder.parent().unwrap()).unwrap().map(|entry| entry.unwrap().path());
+            later.extend(
+                entries
+                    .filter(|other| name_of(other) > name_of(folder) && other.join("results.json").exists()),
+            );
+            later.len() >= 3
+        });
+        later.pop_first().unwrap()
+    };
+    eventually("the page", || !page(out.path()).is_empty());
+
+    let first = mark("--begin");
+    let covered = checked_after(&first);
+    eventually("the open mark", || page(out.path()).contains("deploy &lt;v2&gt;"));
+    let last = mark("--end");
+    let plain = checked_after(&last);
+    watch.signal(Signal::SIGTERM);
+    watch.wait();
+
+    let page = page(out.path());
+    for kept in [&first, &covered, &last] {
+        assert!(kept.join("index.html").exists() && page.contains(&name_of(kept)), "{}", kept.display());
+    }
+    assert_eq!(json(&covered.join("plan.json"))["faults"][0]["detail"]["text"], "deploy <v2>");
+    assert!(!plain.exists() && !page.contains(&name_of(&plain)), "{}", plain.display());
+    assert!(!page.contains("http-equiv") && !latest.join("marks.sock").exists(), "{page}");
 }
 
 #[test]

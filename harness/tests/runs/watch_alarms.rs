@@ -429,7 +429,7 @@ fn time_without_testing_is_an_alarm() {
     *mode.lock().unwrap() = Mode::Dead;
     // On a busy machine it may have fired and resolved before.
     eventually("the alarm", || watch.metric(r#"growler_alarms_firing{key="not-testing"}"#) == 1.0);
-    watch.after(": not-testing: no operation has succeeded");
+    watch.after(&format!(": not-testing: {url}: no operation has succeeded"));
     *mode.lock().unwrap() = Mode::Serves;
     watch.after("not-testing: operations succeed again");
 }

@@ -52,7 +52,7 @@ impl Objectives {
     /// Adds a window. True if it completes the proof of a miss that is not allowed.
     pub(super) fn add(&mut self, number: u64, folder: &Path, results: &Results, reporter: &Reporter) -> bool {
         let fire = |kind, key: String, why| {
-            reporter.alarms.fire(Alarm::new(kind, why, number, Some(folder.to_owned())).keyed(&key));
+            reporter.fire(Alarm::new(kind, why, number, Some(folder.to_owned())).keyed(&key));
         };
         let mut is_violation = false;
         for Watched { objective, test, unmeasured, excused, was_missed } in &mut self.all {

@@ -1,4 +1,4 @@
-//! Turns what happens in a window into metrics and alarms, and notices when nothing happens.
+//! Turns what happens in a window into metrics, alarms and entries of the page, and notices when nothing happens.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -6,12 +6,17 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
-use growler_checker::history::EventType;
+use growler_checker::history::{EventType, Key};
+use growler_clock::Moment;
+use growler_results::text::visible::without_secrets;
+use growler_results::views::watch::violation_sentence;
 use parking_lot::Mutex;
 
 use super::alarm::{Alarm, Alarms, Evidence};
 use super::metrics::Metrics;
-use crate::run::{Access, Listener, Outage, Scope};
+use super::page::{Page, time_of};
+use crate::run::{Access, Listener, Mark, Outage, Part, Scope};
+use crate::spec::{Target, TestSpec};
 
 /// The key of all violations: one defect shows as several anomalies.
 pub(super) const VIOLATION: &str = "violation";
@@ -31,6 +36,11 @@ const GAP_INTERVALS: f64 = 15.0;
 pub(super) struct Reporter {
     pub(super) metrics: Arc<Metrics>,
     pub(super) alarms: Alarms,
+    pub(super) page: Arc<Page>,
+    /// How sentences name the system: by its endpoints, if it was given as such.
+    pub(super) target: String,
+    /// Its URL, if it was given as one endpoint.
+    endpoint: Option<String>,
     /// The number and directory of the window that is running.
     window: Mutex<(u64, Option<PathBuf>)>,
     operations: AtomicU64,
@@ -45,9 +55,19 @@ pub(super) struct Reporter {
 }
 
 impl Reporter {
-    pub(super) fn new(metrics: Arc<Metrics>, alarms: Alarms) -> Self {
+    pub(super) fn new(spec: &TestSpec, metrics: Arc<Metrics>, alarms: Alarms) -> Self {
         metrics.tested();
+        let urls = spec.target.endpoints().into_iter().flat_map(|endpoints| &endpoints.urls);
+        let urls: Vec<_> = urls.map(|url| without_secrets(url)).collect();
+        let target = match &spec.target {
+            Target::Endpoints(_) => urls.join(", "),
+            Target::Cluster(file) => format!("the cluster of {}", file.path.display()),
+            Target::Bundled(_) => "the bundled store".to_owned(),
+        };
         Self {
+            page: Arc::new(Page::new(spec, &target)),
+            target,
+            endpoint: urls.first().filter(|_| urls.len() == 1).cloned(),
             metrics,
             alarms,
             window: Mutex::default(),
@@ -75,17 +95,30 @@ impl Reporter {
         *self.gap.lock() = gap.unwrap_or_default().max(GAP_MIN);
     }
 
+    /// Fires an alarm about the whole system, and names that in its sentence.
+    pub(super) fn fire(&self, mut alarm: Alarm) {
+        // The page has entries of their own for windows and their findings.
+        if ![VIOLATION, WINDOW].contains(&alarm.key.as_str()) && !self.alarms.is_firing(&alarm.key) {
+            let text = without_secrets(&alarm.explanation);
+            self.page.record(|timeline, now| timeline.add_alarm(&alarm.kind, &text, now));
+        }
+        if !alarm.explanation.contains(&self.target) {
+            alarm.explanation = format!("{}: {}", self.target, alarm.explanation);
+        }
+        self.alarms.fire(Alarm { endpoint: self.endpoint.clone(), ..alarm });
+    }
+
     /// Fires the alarm for these faults, or resolves it if there are none.
     pub(super) fn unhealed(&self, faults: &[String]) {
         if faults.is_empty() {
             self.alarms.resolve(UNHEALED, "all faults are healed".to_owned());
         } else {
-            self.alarms.fire(self.alarm(UNHEALED, faults.join("; ")));
+            self.fire(self.alarm(UNHEALED, faults.join("; ")));
         }
     }
 
     pub(super) fn stopped(&self, why: String) {
-        self.alarms.fire(self.alarm("watch-stopped", why));
+        self.fire(self.alarm("watch-stopped", why));
     }
 
     /// Sends the alarms that come due, and measures the time without testing, until the future is dropped.
@@ -108,7 +141,7 @@ impl Reporter {
             } else if explained.elapsed() > limit {
                 let cause = if self.metrics.paused.get() > 0 { ": an hourly cap is used up" } else { "" };
                 let why = format!("no operation has succeeded for {} s{cause}", idle.as_secs());
-                self.alarms.fire(self.alarm(NOT_TESTING, why));
+                self.fire(self.alarm(NOT_TESTING, why));
             }
             self.alarms.send_due();
         }
@@ -130,6 +163,19 @@ fn key_of(outage: &Outage) -> String {
 impl Listener for Reporter {
     fn window_begins(&self, number: u64, folder: &Path) {
         *self.window.lock() = (number, Some(folder.to_owned()));
+        self.page.begin_window(number, folder);
+    }
+
+    fn marked(&self, Mark { text, part }: &Mark) {
+        self.page.record(|timeline, now| match part {
+            Part::Moment => timeline.add_mark(text, now, Some(now)),
+            Part::Begin => timeline.add_mark(text, now, None),
+            Part::End => timeline.end_mark(text, now),
+        });
+    }
+
+    fn requested(&self, at: Moment, is_served: bool) {
+        self.page.count_request(time_of(at), is_served);
     }
 
     fn completed(&self, function: &str, outcome: EventType, latency: Duration) {
@@ -141,19 +187,22 @@ impl Listener for Reporter {
         }
     }
 
-    fn violation(&self, kind: &str, explanation: String) {
-        let alarm = self.alarm(kind, explanation).keyed(VIOLATION);
+    fn violation(&self, kind: &str, key: Option<&Key>) {
+        let alarm = self.alarm(kind, violation_sentence(&self.target, kind, key)).keyed(VIOLATION);
         self.violated.store(alarm.window, Ordering::Relaxed);
-        self.alarms.fire(Alarm { evidence: Evidence::Preliminary, ..alarm });
+        self.fire(Alarm { evidence: Evidence::Preliminary, ..alarm });
     }
 
     fn outage_begins(&self, outage: &Outage) {
+        let (symptom, began) = (without_secrets(&outage.symptom), time_of(outage.began));
+        self.page.record(|timeline, _| timeline.begin_outage(&key_of(outage), &symptom, began));
         let kind = if outage.is_total { "endpoint-down" } else { "requests-failing" };
         let alarm = self.alarm(kind, outage.explanation.clone()).keyed(&key_of(outage));
         self.alarms.fire(Alarm { endpoint: outage.endpoint.clone(), ..alarm });
     }
 
     fn outage_ends(&self, outage: &Outage, is_narrowed: bool) {
+        self.page.record(|timeline, now| timeline.end_outage(&key_of(outage), now));
         let seconds = outage.began.elapsed().as_secs_f64();
         let at_endpoint = outage.endpoint.as_ref().map(|url| format!(" at {url}")).unwrap_or_default();
         let why = if is_narrowed {

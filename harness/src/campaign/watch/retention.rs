@@ -1,7 +1,8 @@
 //! Decides which windows' run directories stay on disk.
 //!
-//! Windows with a violation, windows that could not be checked, and the rest each have a limit of their own, so that a
-//! long outage does not push out a violation. Only directories that were handed to [`Retention::add`] are ever removed.
+//! Windows with a violation, windows that could not be checked, passing windows with a mark or an outage, and the rest each
+//! have a limit of their own, so that a long outage does not push out a violation.
+//! Only directories that were handed to [`Retention::add`] are ever removed.
 
 use std::collections::VecDeque;
 use std::io::ErrorKind;
@@ -21,7 +22,7 @@ pub(crate) struct RetentionOptions {
     #[arg(value_parser = clap::value_parser!(u32).range(1..))]
     keep_passing: u32,
 
-    /// Keep the run directories of at most N failing windows: the first half and the latest half
+    /// Keep the run directories of at most N failing windows, and of as many with a mark: the first half and the latest half
     #[arg(long, default_value_t = 100, value_name = "N", help_heading = "Windows")]
     #[arg(value_parser = clap::value_parser!(u32).range(2..))]
     keep_failing: u32,
@@ -30,6 +31,7 @@ pub(crate) struct RetentionOptions {
 /// A run directory that this watch made.
 #[derive(Debug)]
 struct Directory {
+    window: u64,
     path: PathBuf,
     verdict: Verdict,
     identity: Option<(u64, u64)>,
@@ -81,6 +83,7 @@ impl Class {
 #[derive(Debug)]
 pub(crate) struct Retention {
     passing: Class,
+    marked: Class,
     violations: Class,
     unchecked: Class,
     removed_failing: u64,
@@ -90,23 +93,37 @@ impl Retention {
     pub(crate) fn new(options: &RetentionOptions) -> Self {
         let failing = || Class::new(options.keep_failing / 2, options.keep_failing.div_ceil(2));
         let passing = Class::new(0, options.keep_passing);
-        Self { passing, violations: failing(), unchecked: failing(), removed_failing: 0 }
+        Self { passing, marked: failing(), violations: failing(), unchecked: failing(), removed_failing: 0 }
     }
 
     /// Takes a window that has been checked, and removes an older one if there are too many. Pass `Violation` for
-    /// any window that raised an alarm for an anomaly.
-    pub(crate) fn add(&mut self, path: &Path, verdict: Verdict) {
-        let directory = Directory { path: path.to_owned(), verdict, identity: identity(path) };
-        let (class, is_failing) = match verdict {
-            Verdict::Pass | Verdict::Vacuous | Verdict::Interrupted => (&mut self.passing, false),
-            Verdict::Violation => (&mut self.violations, true),
+    /// any window that raised an alarm for an anomaly. `is_marked` says whether a window had a mark or an outage. It is called
+    /// only when a passing window is due for removal, because a mark may arrive after the window's check.
+    pub(crate) fn add(
+        &mut self,
+        window: u64,
+        path: &Path,
+        verdict: Verdict,
+        is_marked: impl Fn(u64) -> bool,
+    ) {
+        let directory = Directory { window, path: path.to_owned(), verdict, identity: identity(path) };
+        let failing = match verdict {
+            Verdict::Violation => &mut self.violations,
             Verdict::Unknown | Verdict::Environment | Verdict::Usage | Verdict::Internal => {
-                (&mut self.unchecked, true)
+                &mut self.unchecked
+            }
+            Verdict::Pass | Verdict::Vacuous | Verdict::Interrupted => {
+                let old = self.passing.add(directory);
+                let old =
+                    old.and_then(|old| if is_marked(old.window) { self.marked.add(old) } else { Some(old) });
+                if let Some(old) = old {
+                    old.remove();
+                }
+                return;
             }
         };
-        if let Some(old) = class.add(directory)
+        if let Some(old) = failing.add(directory)
             && old.remove()
-            && is_failing
         {
             self.removed_failing += 1;
             let (path, verdict) = (old.path.display(), old.verdict.name());
@@ -137,7 +154,7 @@ mod tests {
             for n in 0..9 {
                 let path = root.path().join(format!("{}{n}", &verdict.name()[..1]));
                 std::fs::create_dir(&path).unwrap();
-                retention.add(&path, verdict);
+                retention.add(n, &path, verdict, |_| false);
             }
         }
         let left = std::fs::read_dir(root.path()).unwrap();
@@ -148,14 +165,25 @@ mod tests {
     }
 
     #[test]
+    fn the_first_and_the_latest_marked_windows_stay() {
+        let (root, mut retention) = (tempfile::tempdir().unwrap(), retention());
+        let path = |window: u64| root.path().join(window.to_string());
+        for window in 1..=13 {
+            std::fs::create_dir(path(window)).unwrap();
+            retention.add(window, &path(window), Verdict::Pass, |old| old % 2 == 0);
+        }
+        assert_eq!(Vec::from_iter((1..=13).filter(|window| path(*window).exists())), [2, 4, 10, 12, 13]);
+    }
+
+    #[test]
     fn a_directory_that_was_replaced_stays() {
         let (root, mut retention) = (tempfile::tempdir().unwrap(), retention());
         let [first, moved] = ["first", "moved"].map(|name| root.path().join(name));
         std::fs::create_dir(&first).unwrap();
-        retention.add(&first, Verdict::Pass);
+        retention.add(1, &first, Verdict::Pass, |_| false);
         std::fs::rename(&first, &moved).unwrap();
         std::fs::create_dir(&first).unwrap();
-        retention.add(&root.path().join("second"), Verdict::Pass);
+        retention.add(2, &root.path().join("second"), Verdict::Pass, |_| false);
         assert!(first.is_dir() && moved.is_dir());
     }
 }

@@ -7,6 +7,7 @@ use growler_checker::anomaly::SLO_MISSED;
 use growler_results::files::schema::Versioned;
 use growler_results::verdict::{Results, Verdict};
 use growler_results::views::summary::data::Summary;
+use growler_results::views::watch::Checked;
 use tokio::sync::mpsc::Receiver;
 
 use super::alarm::{Alarm, Evidence};
@@ -74,32 +75,39 @@ impl Verdicts {
     /// Checks windows until no more come, and returns the verdict of the watch.
     pub(super) async fn check_all(mut self, mut queued: Receiver<Queued>) -> Verdict {
         while let Some((number, window)) = queued.recv().await {
-            let verdict = match window {
+            let checked = match window {
                 Ok(window) => self.check(number, window).await,
                 Err(why) => {
                     warn(&format!("window {number} could not begin: {why}"));
+                    let text = format!("the window could not begin: {why}");
                     self.fire_for_window(Verdict::Environment, why, number, None);
-                    Verdict::Environment
+                    Checked::without_results(Verdict::Environment, &text)
                 }
             };
+            let verdict = checked.verdict;
             self.reporter.metrics.window(verdict);
             self.counts.iter_mut().for_each(|(counted, count)| *count += u64::from(*counted == verdict));
+            let so_far = self.verdict();
+            self.reporter.page.record(|timeline, now| timeline.add_checked(number, checked, so_far, now));
             if self.fail_fast && verdict == Verdict::Violation {
                 self.interrupt.halt(format!("window {number} had a violation (--fail-fast)"));
             }
         }
         let seen = self.counts.iter().filter(|(_, count)| *count > 0);
-        let counts: Vec<_> =
-            seen.clone().map(|(verdict, count)| format!("{count} {}", verdict.name())).collect();
+        let counts: Vec<_> = seen.map(|(verdict, count)| format!("{count} {}", verdict.name())).collect();
         say(&format!("windows: {}", if counts.is_empty() { "none".to_owned() } else { counts.join(", ") }));
         self.retention.summary().iter().for_each(|line| warn(line));
-        let worst =
-            MOST_SEVERE_FIRST.into_iter().find(|severe| seen.clone().any(|(verdict, _)| verdict == severe));
-        let otherwise = if self.had_load { Verdict::Pass } else { Verdict::Interrupted };
-        worst.unwrap_or(otherwise).combine(self.objectives.finish())
+        self.verdict().combine(self.objectives.finish())
     }
 
-    async fn check(&mut self, number: u64, window: Unchecked) -> Verdict {
+    /// The verdict of the windows so far.
+    fn verdict(&self) -> Verdict {
+        let was_seen = |severe: &Verdict| self.counts.iter().any(|(one, count)| one == severe && *count > 0);
+        let otherwise = if self.had_load { Verdict::Pass } else { Verdict::Interrupted };
+        MOST_SEVERE_FIRST.into_iter().find(was_seen).unwrap_or(otherwise)
+    }
+
+    async fn check(&mut self, number: u64, window: Unchecked) -> Checked {
         let Unchecked { had_load, had_outage, had_alarm, lacks_files, .. } = window;
         self.had_load |= had_load;
         let folder = window.folder.path().to_owned();
@@ -109,9 +117,10 @@ impl Verdicts {
             results = window.check() => results.map_err(|e| Some(format!("{e:#}"))),
         };
         let is_checked = checked.is_ok();
-        let verdict = match checked {
+        let mut checked = match checked {
             Ok(results) => {
-                self.print(number, &folder, &results);
+                let summary = Summary::of_run(&folder, &results);
+                self.print(number, &folder, &results, &summary);
                 if number == 1 && !had_load && results.verdict != Verdict::Interrupted {
                     self.reporter
                         .stopped(format!("the first set-up failed: {}", results.reason_texts().join("; ")));
@@ -122,31 +131,36 @@ impl Verdicts {
                     self.interrupt.halt(format!("an objective was missed in window {number} (--fail-fast)"));
                 }
                 // The signal that ends a watch must not hide an outage or a full disk.
+                let mut checked = Checked::of(&results, summary, had_outage && !lacks_files);
                 if (had_outage || lacks_files) && results.verdict == Verdict::Interrupted {
                     let cause = if had_outage { "had an outage" } else { "could not write its files" };
                     say(&format!("window {number} {cause}, so it counts as environment"));
-                    Verdict::Environment
-                } else {
-                    results.verdict
+                    checked.verdict = Verdict::Environment;
                 }
+                checked
             }
             Err(failure) => {
                 let why = failure.as_deref().unwrap_or("interrupted twice");
                 let why = format!("not checked: {why}; `growler check` can still do it");
                 warn(&format!("window {number} was {why}"));
+                let checked = Checked::without_results(Verdict::Unknown, &why);
                 // Nobody is paged for the operator's own stop.
                 if failure.is_some() {
                     self.fire_for_window(Verdict::Unknown, why, number, Some(&folder));
                 }
-                Verdict::Unknown
+                checked
             }
         };
-        self.retention.add(&folder, if had_alarm { Verdict::Violation } else { verdict });
+        let kept_as = if had_alarm { Verdict::Violation } else { checked.verdict };
+        self.retention.add(number, &folder, kept_as, |old| self.reporter.page.has_mark_or_outage(old));
         // The monitor's finding stands if the check could not repeat it.
-        if had_alarm && (lacks_files || !is_checked) { Verdict::Violation } else { verdict }
+        if had_alarm && (lacks_files || !is_checked) {
+            checked.verdict = Verdict::Violation;
+        }
+        checked
     }
 
-    fn print(&self, number: u64, folder: &Path, results: &Results) {
+    fn print(&self, number: u64, folder: &Path, results: &Results, summary: &Summary) {
         if self.json {
             if let Err(e) = print_json_line(&Versioned::new(results)) {
                 warn(&format!("cannot print the results of window {number}: {e}"));
@@ -157,7 +171,7 @@ impl Verdicts {
         let counts = format!("{} ok, {} fail, {} info", stats.ok, stats.fail, stats.info);
         let mut findings = Vec::new();
         if results.verdict == Verdict::Violation {
-            findings = Summary::of_run(folder, results).indented_findings(layout());
+            findings = summary.indented_findings(layout());
         }
 
         // The first reason of a violation would repeat its first finding.
@@ -194,10 +208,10 @@ impl Verdicts {
                 let alarm = match anomalies
                     .find(|one| !results.allowed.contains(&one.kind) && one.kind != SLO_MISSED)
                 {
-                    Some(anomaly) => Alarm::of(anomaly, number, run),
+                    Some(anomaly) => Alarm::of(&self.reporter.target, anomaly, number, run),
                     None => Alarm::new("window-violation", why, number, run),
                 };
-                alarms.fire(Alarm { evidence: Evidence::Finding, ..alarm.keyed(VIOLATION) });
+                self.reporter.fire(Alarm { evidence: Evidence::Finding, ..alarm.keyed(VIOLATION) });
             }
             Verdict::Environment | Verdict::Vacuous if is_explained => self.passes = 0,
             Verdict::Vacuous if self.vacuous < self.vacuous_to_fire => self.passes = 0,
@@ -209,7 +223,7 @@ impl Verdicts {
         self.passes = 0;
         let alarm =
             Alarm::new(&format!("window-{}", verdict.name()), why, number, folder.map(Path::to_owned));
-        self.reporter.alarms.fire(alarm.keyed(WINDOW));
+        self.reporter.fire(alarm.keyed(WINDOW));
     }
 }
 

@@ -11,7 +11,9 @@ struct Events(Mutex<Vec<String>>);
 impl Listener for Events {
     fn window_begins(&self, _: u64, _: &std::path::Path) {}
     fn completed(&self, _: &str, _: EventType, _: Duration) {}
-    fn violation(&self, _: &str, _: String) {}
+    fn violation(&self, _: &str, _: Option<&Key>) {}
+    fn marked(&self, _: &Mark) {}
+    fn requested(&self, _: Moment, _: bool) {}
     fn serves(&self, _: &str, _: Access, _: bool) {}
 
     fn outage_begins(&self, outage: &Outage) {

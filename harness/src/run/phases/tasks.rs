@@ -98,7 +98,8 @@ impl Run {
         let plan = faults::timed(&self.spec, &*scene.system.cluster(), nanoseconds(start))?;
         let next_index = Arc::new(AtomicUsize::new(plan.faults.len()));
         let recorders = self.lanes().map(|run| run.recorder.clone()).collect();
-        let marks = Marks::listen(self.folder.path(), recorders, self.clock, Arc::clone(&next_index));
+        let watch = self.window.as_ref().map(|(_, tenancy)| &*tenancy.annotations);
+        let marks = Marks::listen(self.folder.path(), watch, recorders, self.clock, Arc::clone(&next_index));
         let (bursts, surges) =
             self.start_extra_clients(&load, scene, [start, end], readers, &mut workers, &mut background)?;
         let mut bursts = AllBursts(vec![bursts]);

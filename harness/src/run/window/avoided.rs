@@ -44,7 +44,7 @@ impl Run {
         let (signal, listener) = (control.signal(), Arc::clone(&tenancy.health.listener));
         tasks.spawn(async move {
             signal.raised().await;
-            signal.alarm().inspect(|alarm| listener.violation(alarm.kind(), alarm.describe()));
+            signal.alarm().inspect(|alarm| listener.violation(alarm.kind(), alarm.key.as_ref()));
         });
     }
 

@@ -36,6 +36,8 @@ pub(crate) struct Diagnostic {
     pub(crate) notes: Vec<String>,
     /// Whether a fault was injected before its wrong response.
     pub(crate) follows_fault: bool,
+    /// When its wrong response came, in ns since the run began.
+    pub(crate) shown_ns: Option<u64>,
     /// Whether findings of its kind share an incident with those of a more severe diagnostic.
     pub(crate) is_symptom: bool,
     /// The workload that found it, unless that is the run's first.

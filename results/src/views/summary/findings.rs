@@ -96,6 +96,7 @@ fn add_evidence(diagnostic: &mut Diagnostic, contents: &Contents<'_>, finding: &
     }
 
     let Some(situation) = Situation::of(contents, finding, true) else { return };
+    diagnostic.shown_ns = Some(situation.span.1);
     if let Occurrence::Crash(crash) = situation.occurrence {
         diagnostic.evidence = last_lines(contents, crash);
     }

@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 
 use growler_checker::verdict::Anomaly;
+use growler_results::views::watch::violation_sentence;
 use serde::Serialize;
 
 /// A condition that someone should look at.
@@ -46,8 +47,10 @@ impl Alarm {
         Self { kind, key, endpoint: None, window, run, explanation, anomaly: None, evidence }
     }
 
-    pub(crate) fn of(anomaly: &Anomaly, window: u64, run: Option<PathBuf>) -> Self {
-        let alarm = Self::new(&anomaly.kind, anomaly.explanation.clone(), window, run);
+    /// The alarm for an anomaly of the system `target`.
+    pub(crate) fn of(target: &str, anomaly: &Anomaly, window: u64, run: Option<PathBuf>) -> Self {
+        let sentence = violation_sentence(target, &anomaly.kind, anomaly.key.as_ref());
+        let alarm = Self::new(&anomaly.kind, sentence, window, run);
         Self { anomaly: Some(anomaly.clone()), ..alarm }
     }
 
@@ -82,15 +85,13 @@ pub(super) struct Notification {
 
 impl Notification {
     pub(super) fn line(&self) -> String {
-        let Self { alarm: Alarm { kind, window, run, explanation, anomaly, .. }, time, .. } = self;
+        let Self { alarm: Alarm { kind, window, run, explanation, .. }, time, .. } = self;
         if self.status == Status::Resolved {
             return format!("RESOLVED {time} {}: {explanation}", self.alarm.key);
         }
-        let key = anomaly.as_ref().and_then(|anomaly| anomaly.key.as_ref());
-        let key = key.map_or(String::new(), |key| format!(" on {key}"));
         let run = run.as_ref().map_or(String::new(), |run| format!(" ({})", run.display()));
         let since =
             if self.repeat > 0 { format!("; firing since {}", self.starts_at) } else { String::new() };
-        format!("ALARM {time} window {window}: {kind}{key}: {explanation}{run}{since}")
+        format!("ALARM {time} window {window}: {kind}: {explanation}{run}{since}")
     }
 }

@@ -30,6 +30,7 @@ use crate::clean::{self, keep_marking, table_prefix};
 use crate::interrupt::Interrupt;
 use crate::run::driver::carried_registers::Carried;
 use crate::run::health::{Access, Health};
+use crate::run::recording::marks::WatchMarks;
 use crate::spec::TestSpec;
 use crate::target::{Connector, Leader, System};
 
@@ -40,6 +41,7 @@ const BACKLOG_MAX: usize = 32;
 pub(crate) struct Tenancy {
     pub(crate) health: Arc<Health>,
     pub(crate) prober: Prober,
+    pub(crate) annotations: Arc<WatchMarks>,
     pub(super) table: SharedTable,
     pub(super) canary: Arc<Canary>,
     pub(super) carried: Arc<Mutex<Carried>>,
@@ -93,6 +95,7 @@ impl Tenancy {
         Ok(Self {
             prober: Prober::new(spec, Arc::clone(&health), probed, probing),
             health,
+            annotations: Arc::default(),
             table,
             canary,
             carried: Arc::new(Mutex::new(Carried::new(carried_keys))),
