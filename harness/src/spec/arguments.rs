@@ -16,8 +16,7 @@ use anyhow::{Context, anyhow, bail};
 use clap::{Arg, ArgAction, Args, Command, FromArgMatches, ValueHint};
 use growler_results::files::test_file::{TestFile, without_output};
 use growler_results::text::redaction::known::masked_field;
-use growler_results::text::redaction::names::holds_secret;
-use growler_results::text::secrets::{REDACTED, redacted};
+use growler_results::text::secrets::redacted;
 use growler_results::text::values::with_decimal_points;
 use growler_results::text::visible::without_secrets;
 use serde::Deserialize;
@@ -26,6 +25,7 @@ use serde_json::{Map, Value, json};
 use super::bounds::ORDERED_WRITES;
 use super::hint::{self, Topic};
 use super::options::{DISPLACES, PLAN_RANDOM, PLAN_SCENARIOS, TestOptions};
+use super::secrets::stored_var;
 use super::target::write_order;
 use super::values::with_number_advice;
 
@@ -94,11 +94,6 @@ pub(crate) fn stored_text(option: &str, text: &str) -> String {
     } else {
         without_secrets(&masked_field(text))
     }
-}
-
-/// The value of a `--var` variable with its secrets redacted. If `name` suggests a secret, the whole value is replaced.
-fn stored_var(name: &str, value: &str) -> String {
-    if holds_secret(name, value) { REDACTED.to_owned() } else { redacted(value) }
 }
 
 /// An option's JSON value with its secrets redacted. `option` is its long name, or `var.NAME` for one variable of `--var`.

@@ -6,6 +6,8 @@
 use std::path::Path;
 
 use growler_results::text::redaction::known::SecretSet;
+use growler_results::text::redaction::names::holds_secret;
+use growler_results::text::secrets::{REDACTED, redacted};
 use serde_json::Value;
 
 use super::TestOptions;
@@ -50,6 +52,11 @@ pub(crate) fn register_document(document: &Value, fill: &dyn Fn(&str) -> String)
     let mut set = SecretSet::default();
     add_document(&mut set, document, fill);
     set.register();
+}
+
+/// The value of a `--var` variable with its secrets redacted. If `name` suggests a secret, the whole value is replaced.
+pub(super) fn stored_var(name: &str, value: &str) -> String {
+    if holds_secret(name, value) { REDACTED.to_owned() } else { redacted(value) }
 }
 
 /// Registers AWS keys and tokens, which a server that receives them may log.

@@ -15,8 +15,8 @@ use growler_results::{RunFolder, TestFile};
 use serde_json::{Map, Value, json};
 
 use super::{ClusterFile, Vars};
-use crate::spec::arguments::stored;
 use crate::spec::origin::Origin;
+use crate::spec::secrets::stored_var;
 
 /// The first line, by which a copy is recognized.
 const HEADER: &str = "# The cluster file of this run, without its comments and secrets.\n";
@@ -29,10 +29,10 @@ impl ClusterFile {
     pub(crate) fn redacted_copy(&self) -> String {
         let mut text = HEADER.to_owned();
         let mut document = self.redacted_document();
-        let vars = json!(self.vars);
+        let (vars, texts) = (json!(self.vars), self.vars.texts());
         let vars = vars.as_object().into_iter().flatten().map(|(name, value)| {
             // As a whole, so that a replay can tell that it needs the value again.
-            let has_secret = stored(&format!("var.{name}"), value) != *value;
+            let has_secret = stored_var(name, &texts[name]) != texts[name];
             (name.clone(), if has_secret { json!(REDACTED) } else { value.clone() })
         });
         let vars = Some(vars.collect::<Map<_, _>>()).filter(|vars| !vars.is_empty());
