@@ -126,6 +126,7 @@ impl AuditCommand {
         };
         let target = match cluster {
             Some(cluster) => cluster.name,
+            None if let Some(bug) = &self.bug => format!("the bundled store, planted bug {bug}"),
             None if self.endpoint.is_empty() => "the bundled store".to_owned(),
             None => self.endpoint.join(", "),
         };

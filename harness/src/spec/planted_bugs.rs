@@ -15,7 +15,10 @@ impl TestSpec {
     /// A warning for each enabled planted bug that this run's options may not trigger. A bug is skipped if an anomaly that it
     /// causes is among the anomaly names in `found`.
     pub(crate) fn unseen_bugs(&self, found: &[&str]) -> Vec<String> {
-        let names = self.target.store().into_iter().flat_map(|store| &store.bugs);
+        // `api` names an anomaly after the wrong response, not after its cause, and finds none in a store without a bug.
+        let has_shown_in_api = self.workload.name == "api" && !found.is_empty();
+        let names =
+            self.target.store().into_iter().flat_map(|store| &store.bugs).filter(|_| !has_shown_in_api);
         let planted = names.filter_map(|name| Some(name.parse::<Bug>().ok()?.info()));
         planted.filter(|bug| !has_shown(bug, found)).filter_map(|bug| about(bug, self)).collect()
     }
@@ -97,6 +100,13 @@ mod tests {
         let spec = spec(&["--bug", "ack-before-quorum"]);
         assert_eq!(spec.unseen_bugs(&["wrong-item"]).len(), 1);
         assert!(spec.unseen_bugs(&["lost-write"]).is_empty());
+    }
+
+    #[test]
+    fn any_finding_of_api_ends_the_warning() {
+        let spec = spec(&["--bug", "condition-ignored", "--workload", "api"]);
+        assert_eq!(spec.unseen_bugs(&[]).len(), 1);
+        assert!(spec.unseen_bugs(&["wrong-item"]).is_empty());
     }
 
     #[test]

@@ -91,6 +91,7 @@ impl Summary {
             exercised => audit.exercised(),
             features => Value::from(Serde(Vec::from_iter(audit.features.clone()))),
             omissions => audit.omissions(),
+            skipped => audit.skipped.clone(),
             limits => audit.limits.clone(),
             causes => audit.causes.iter().map(|group| audit.cause_view(group, runs)).collect::<Vec<_>>(),
             rows => audit.promises.iter().map(|row| audit.row_view(row)).collect::<Vec<_>>(),
@@ -136,5 +137,12 @@ mod tests {
             page.contains("torn-read (3)") && page.contains("&lt;b&gt;this") && !page.contains("<b>this")
         );
         assert!(page.contains("index.html\">bank") && page.contains("1 of 2 offered guarantees broken"));
+
+        let skipped = Vec::from_iter((1..=9).map(|n| format!("w{n}")));
+        let page = Audit { skipped: skipped.clone(), ..audit }.page().unwrap();
+        assert!(
+            page.contains("and 4 more") && page.contains(&skipped.join(", ")),
+            "the whole list can be opened"
+        );
     }
 }
