@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
 
-import { buildRun, eventually, isOnScreen, openReport, ready, scrollsSideways, shows } from "./support.mjs";
+import { buildRun, chromiumOnly, eventually, isOnScreen, openReport, ready, scrollsSideways, shows } from "./support.mjs";
 
 // 4,000 operations in 8 s: a write and a read of each of 2,000 keys. One read is stale.
 const operations = Array.from({ length: 4000 }, (_, n) => {
@@ -92,9 +92,9 @@ test("everything shares the zoom, from the whole run down to one operation", asy
   const page = await openTimeline(t, run);
   await page.locator("#lanes").scrollIntoViewIfNeeded();
   const box = await page.locator("#timeline").boundingBox(), y = box.y + 10;
-  await page.mouse.move(box.x + box.width * 0.55, y);
+  await page.mouse.move(Math.round(box.x + box.width * 0.55), y);
   await page.mouse.down();
-  await page.mouse.move(box.x + box.width * 0.7, y);
+  await page.mouse.move(Math.round(box.x + box.width * 0.7), y);
   await page.mouse.up();
   await shows(page, "#explorer-range", /^4\.40 s to 5\.60 s/);
   assert.equal(await page.locator(".fault[title^=kill]").isVisible(), false);
@@ -267,7 +267,7 @@ test("data that cannot be decoded is reported", async t => {
   assert.equal(await page.locator("#search").isVisible(), false);
 });
 
-test("it fits 390 px, and follows the colour scheme", async t => {
+test("it fits 390 px, and follows the colour scheme", chromiumOnly, async t => {
   const page = await openReport(t, run, { viewport: { width: 390, height: 800 }, colorScheme: "dark", fragment: `#op-${stale}` });
   assert.equal(await scrollsSideways(page), false);
   assert.ok((await page.locator("#timeline").boundingBox()).width > 180);
@@ -279,7 +279,7 @@ test("it fits 390 px, and follows the colour scheme", async t => {
   await eventually(() => paints(page, "--ok-fill"), true);
 });
 
-test("the overview and Shift pan, and two fingers zoom", async t => {
+test("the overview and Shift pan, and two fingers zoom", chromiumOnly, async t => {
   const page = await openReport(t, run, { hasTouch: true, fragment: "#view=1,2" });
   await page.locator("#lanes").scrollIntoViewIfNeeded();
   const [overview, lanes] = await Promise.all(["#explorer-overview .plot", "#timeline"].map(part => page.locator(part).boundingBox()));

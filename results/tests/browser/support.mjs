@@ -1,12 +1,13 @@
-// Builds a run's report with the real growler, and opens it in headless Chromium.
+// Builds a run's report with the real growler, and opens it in a headless browser.
 //
-// GROWLER names the binary, and CHROMIUM the browser if it is not on PATH. `.ci/lint` installs playwright-core.
+// GROWLER names the binary. GROWLER_BROWSER is `chromium`, the default, or `firefox`. CHROMIUM or FIREFOX is its path, if it is
+// not on PATH. `.ci/lint` installs playwright-core.
 //
 //     GROWLER=target/debug/growler node --test results/tests/browser/*.test.mjs
 
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
-import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { tmpdir } from "node:os";
 import { delimiter, dirname, join } from "node:path";
@@ -15,11 +16,13 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { pathToFileURL } from "node:url";
 import { isDeepStrictEqual } from "node:util";
 
-const { chromium } = createRequire(new URL("../../../.ci/package.json", import.meta.url))("playwright-core");
+const { chromium, firefox } = createRequire(new URL("../../../.ci/package.json", import.meta.url))("playwright-core");
 /** Only a failing test waits this long. */
 const PATIENCE_MS = 60_000;
 const FLAGS = ["--disable-gpu", "--disable-quic", "--no-first-run", "--disable-background-networking",
   "--disable-component-update", "--disable-sync"];
+/** As on a phone, and in headless Chromium, scroll bars take no room. */
+const firefoxUserPrefs = { "ui.useOverlayScrollbars": 1, "widget.gtk.overlay-scrollbars.enabled": true };
 
 const scratch = mkdtempSync(join(tmpdir(), "growler-browser-"));
 let browser;
@@ -28,10 +31,19 @@ after(async () => {
   await (await browser)?.close();
 });
 
-function findChromium() {
-  const folders = process.env.PATH.split(delimiter);
-  const paths = ["chromium", "chromium-browser", "google-chrome"].flatMap(name => folders.map(folder => join(folder, name)));
-  return process.env.CHROMIUM ?? paths.find(existsSync) ?? assert.fail("install Chromium, or name it in CHROMIUM");
+const BROWSERS = {
+  chromium: () => chromium.launch({ executablePath: find("CHROMIUM", ["chromium", "chromium-browser", "google-chrome"]), args: FLAGS }),
+  // This channel drives a stock Firefox through WebDriver BiDi. From 1.65, playwright-core sends a command that Firefox 153 lacks.
+  firefox: () => firefox.launch({ executablePath: find("FIREFOX", ["firefox-esr", "firefox"]), channel: "moz-firefox", firefoxUserPrefs }),
+};
+const browserName = process.env.GROWLER_BROWSER ?? "chromium";
+
+/** The options of a test that emulates a colour scheme or touches, which Playwright cannot do in a stock Firefox. */
+export const chromiumOnly = { skip: browserName !== "chromium" && "needs Chromium's emulation" };
+
+function find(variable, names) {
+  const paths = names.flatMap(name => process.env.PATH.split(delimiter).map(folder => join(folder, name)));
+  return process.env[variable] ?? paths.find(existsSync) ?? assert.fail(`install ${names[0]}, or name it in ${variable}`);
 }
 
 function growler(args, exitCodes) {
@@ -53,12 +65,13 @@ const lines = records => records.map(record => `${JSON.stringify(record)}\n`).jo
  * - faults: {fault, targets, from, to}
  * - leaders: {at, leaders: [{partition, node}]}
  * - logs: {NODE: [[at, line], ...]}
+ * - exchanges: {op, request, response}, for the first finding. `op` is a position in `operations`
  * - model, promise, started, outages: as in test.json
  * - options: more arguments for `growler check`
  *
  * Returns the page's path, the results, and `indexes`: each operation's history index.
  */
-export function buildRun({ operations, faults = [], leaders = [], logs = {}, options = [], ...test }) {
+export function buildRun({ operations, faults = [], leaders = [], logs = {}, exchanges = [], options = [], ...test }) {
   const { model = "register", promise = "linearizable", started = "", outages = [] } = test;
   const directory = mkdtempSync(join(scratch, "run-")), events = [], retired = new Map();
   const write = (name, text) => {
@@ -90,6 +103,12 @@ export function buildRun({ operations, faults = [], leaders = [], logs = {}, opt
   // Pass, violation, unknown or vacuous.
   const results = growler(["check", directory, "--json", ...options], [0, 1, 2, 3]);
   write("results.json", results);
+  if (exchanges.length) {
+    const { check, type, ops } = JSON.parse(results).findings[0];
+    const recorded = exchanges.map(({ op, ...bodies }) =>
+      ({ api: "GetItem", role: "proof", op: invocations[op].index, node: "n1", sent_ns: 0, received_ns: 0, status: 200, ...bodies }));
+    write("exchanges.json", JSON.stringify({ schema: 1, set_up: [], findings: [{ number: 1, check, type, ops, exchanges: recorded }] }));
+  }
   growler(["report", directory], [0]);
   return { file: join(directory, "index.html"), results: JSON.parse(results), indexes: invocations.map(event => event.index) };
 }
@@ -107,10 +126,11 @@ export function buildPage(events, options = []) {
  * `options` are those of a Playwright context, and the `fragment` to open.
  */
 export async function openReport(t, { file }, { fragment = "", ...options } = {}) {
-  browser ??= chromium.launch({ executablePath: findChromium(), args: FLAGS });
+  browser ??= BROWSERS[browserName]();
   const context = await (await browser).newContext({ viewport: { width: 1280, height: 900 }, ...options });
   context.setDefaultTimeout(PATIENCE_MS);
-  const page = await context.newPage(), url = pathToFileURL(file).href, problems = [];
+  const isStripped = options.javaScriptEnabled === false && browserName === "firefox";
+  const page = await context.newPage(), url = pathToFileURL(isStripped ? withoutScripts(file) : file).href, problems = [];
   // A request that the page's policy blocks is a console error.
   page.on("console", message => { if (message.type() === "error") problems.push(`console: ${message.text()}`); });
   page.on("pageerror", error => problems.push(`page: ${error.stack}`));
@@ -123,6 +143,13 @@ export async function openReport(t, { file }, { fragment = "", ...options } = {}
   await page.goto(url + fragment);
   if (options.javaScriptEnabled !== false) await ready(page);
   return page;
+}
+
+/** A copy of a page without its scripts, since Playwright cannot turn them off in a stock Firefox. */
+function withoutScripts(file) {
+  const copy = `${file}.static.html`;
+  writeFileSync(copy, readFileSync(file, "utf8").replace(/<script[^]*?<\/script>/g, ""));
+  return copy;
 }
 
 export function ready(page) {
