@@ -1,8 +1,10 @@
 //! What is made of a run for people and for CI: complete, escaped, and the same bytes every time.
 
+mod claims;
 mod copies;
 mod eventual;
 mod groups;
+mod recomputed;
 
 use std::fs;
 use std::path::Path;

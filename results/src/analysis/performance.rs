@@ -5,6 +5,7 @@
 
 mod failures;
 mod interference;
+mod interruptions;
 mod latencies;
 mod measure;
 mod neighbours;
@@ -19,6 +20,7 @@ use growler_plan::Plan;
 
 pub(crate) use self::failures::failed_requests;
 pub(crate) use self::interference::Interference;
+pub(crate) use self::interruptions::INTERRUPTION_NS;
 pub(crate) use self::latencies::for_each_sample;
 use self::requests::Load;
 pub(crate) use self::surge::SurgeOutcome;
@@ -80,14 +82,25 @@ pub fn slices(run: &RunFolder, count: usize) -> Result<Vec<Performance>, ReportE
 /// with its figures. They include those of the workload `noisy-neighbour`. Empty if no load ran.
 pub(crate) fn over_time(contents: &Contents<'_>, count: usize) -> Vec<(Range<u64>, Performance)> {
     let test = contents.test.as_ref();
-    // A long history's requests still have their original times. Only the events in memory are relative to `origin_ns`.
-    let shift = |ns: u64| contents.long().map_or(ns, |_| ns.saturating_sub(contents.origin_ns));
     let Some(load) = Load::of(contents.all_operations(), test, contents.plan.as_ref()) else {
         return Vec::new();
     };
     periods(&load, count)
-        .map(|period| (shift(period.start)..shift(period.end), with_noise(&load, test, &period)))
+        .map(|period| (on_axis(contents, &period), with_noise(&load, test, &period)))
         .collect()
+}
+
+/// The periods in which no request was served, in ns on the report's time axis. `None` if no load ran, or its history is not read.
+pub(crate) fn interruptions(contents: &Contents<'_>) -> Option<Vec<Range<u64>>> {
+    let load = Load::of(contents.all_operations(), contents.test.as_ref(), contents.plan.as_ref())?;
+    let periods = (load.sent.count() > 0).then(|| interruptions::interruptions(&load))?;
+    Some(periods.iter().map(|period| on_axis(contents, period)).collect())
+}
+
+/// A long history's requests still have their original times. Only the events in memory are relative to `origin_ns`.
+fn on_axis(contents: &Contents<'_>, period: &Range<u64>) -> Range<u64> {
+    let shift = |ns: u64| contents.long().map_or(ns, |_| ns.saturating_sub(contents.origin_ns));
+    shift(period.start)..shift(period.end)
 }
 
 /// The figures of a period, given in ns. For the workload `noisy-neighbour` they include those of its quiet and noisy tables.

@@ -34,6 +34,15 @@ pub enum Kind {
     App,
 }
 
+/// The start of the index that `growler runs` writes. Only a file that starts with this is replaced, so it must not change.
+pub(crate) const RUNS_INDEX: &str = "<!doctype html>\n<!-- growler runs index -->";
+
+pub(crate) fn is_runs_index(page: &Path) -> bool {
+    let mut head = [0; RUNS_INDEX.len()];
+    let read = |mut file: std::fs::File| std::io::Read::read_exact(&mut file, &mut head);
+    page.is_file() && std::fs::File::open(page).and_then(read).is_ok() && head == RUNS_INDEX.as_bytes()
+}
+
 impl Kind {
     const ALL: [Self; 4] = [Self::Run, Self::Suite, Self::Audit, Self::App];
 

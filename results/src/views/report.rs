@@ -3,7 +3,7 @@
 //! Rust computes the numbers, texts and positions. The templates under `page/` draw them, and escape every value,
 //! because values come from the system under test. Charts and counterexamples are inline SVG and need no script. The
 //! scripts show one view at a time, and add zoom, search and the timeline of operations. They are ES modules, which
-//! `report/script.rs` joins. The output depends only on the run's files.
+//! `report/script.rs` joins. The output depends only on the run's files, apart from the link to the page above it.
 //!
 //! To draw a new kind of finding, start at `checker/src/finding/details.rs` and `results/src/views/report/diagram.rs`.
 //!
@@ -18,11 +18,14 @@ mod copies;
 mod diagram;
 mod exchanges;
 mod findings;
+mod interruptions;
 mod objectives;
 mod overview;
+mod parent;
 mod performance;
 mod picture;
 mod replicas;
+mod roles;
 mod script;
 mod sensitivity;
 mod tables;
@@ -207,11 +210,12 @@ fn render(
     let disturbed = disturbances(contents.plan.as_ref().unwrap_or(&no_plan), timings, axis.run_ns);
     let Activity { series, availability, functions } = Activity::of(contents, &disturbed, axis.run_ns);
     let measured = crate::analysis::performance::shown(contents);
+    let interrupted = crate::analysis::performance::interruptions(contents);
 
     let (listed, unlisted) = findings::numbered(contents);
-    let anomalies: Vec<_> = listed.iter().map(|finding| &finding.anomaly).collect();
-    let (data, shown) = timeline::data(contents, &anomalies, &series, axis.run_ns);
     let findings = findings::findings(contents, &listed, unlisted, folder, axis);
+    let cited = findings.cited(&listed);
+    let (data, shown) = timeline::data(contents, &Vec::from_iter(&cited), &series, axis.run_ns);
     let convergence = convergence::section(contents);
     let needs_style = convergence.is_some() || findings.show_replicas();
     let elsewhere = summary.failing().filter(|finding| finding.workload.is_some()).take(ELSEWHERE_MAX);
@@ -229,7 +233,9 @@ fn render(
         scripts => Value::from_safe_string(script::bundle()),
         data => Value::from_safe_string(script_safe(&data)?),
         shown => Serde(shown),
-        overview => Serde(overview::overview(contents, measured.as_deref())),
+        overview => Serde(overview::overview(contents, measured.as_deref(), interrupted.as_deref())),
+        parent => Serde(contents.test.as_ref().and_then(|_| parent::parent(Path::new(folder)))),
+        interruptions => interrupted.as_deref().map(|periods| interruptions::by_kind(contents, periods)),
         compact => true,
         elsewhere => Serde(Vec::from_iter(elsewhere.map(DiagnosticView::from))),
         rerun => contents.results.as_ref().and_then(|results| results.rerun.clone()),
@@ -246,7 +252,7 @@ fn render(
         wall_clock => started.map(wall_clock::wall_clock),
         has_times => contents.has_times(),
         is_run => contents.test.is_some(),
-        tables => tables::tables(contents, functions, &availability),
+        tables => tables::tables(contents, functions, &availability, axis),
         node_logs => Serde(cause::node_logs(contents)),
         notes => contents.all_notes(),
     };

@@ -18,7 +18,7 @@ const pass = buildRun({ operations: history(n => n + 1), faults, started });
 // 59 stale reads, and one value that nobody wrote.
 const violation = buildRun({ operations: history(n => n === 30 ? 999 : null), faults, started });
 const keys = violation.results.findings.map(finding => finding.key);
-// They form one incident, so each entry names its anomaly.
+// They form incidents, so each entry names its anomaly.
 const labels = violation.results.findings.map(finding => `${finding.type} ${finding.key}`);
 
 const showsOnly = (page, parts) => eventually(() => visibleParts(page), parts);
@@ -92,7 +92,8 @@ test("the place in a finding, and the finding itself, survive a visit to the tim
   await showsOnly(page, "view-timeline");
   await page.goBack();
   await showsOnly(page, "view-findings finding-3");
-  await eventually(place, before);
+  // Firefox scrolls by fractions of a pixel, and does not restore them exactly.
+  await eventually(async () => Math.abs(await place() - before) < 1, true);
   await page.goForward();
   await showsOnly(page, "view-timeline");
   await page.click(".navigator a:text('Findings')");
@@ -115,8 +116,9 @@ test("a bare history has the faults of its nemesis, and times since 1970 are tim
   await shows(page, "#finding-1 .situation", "During partition.");
   await shows(page, "#overview .bands > span", "partition");
   await page.click("#finding-1 [data-show-from]");
-  await shows(page, "#matches", "2 of 3 operations match");
+  await shows(page, "#matches", "3 of 3 operations match");
   await page.click("text=Only this key");
+  await eventually(() => page.url(), /key=/);
   await shows(page, "#matches", "3 of 3 operations match");
 });
 

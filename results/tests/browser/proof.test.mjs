@@ -53,7 +53,7 @@ for (const viewport of WINDOWS) {
     const page = await openReport(t, run, { viewport });
     await recordTexts(page);
     await page.click("#finding-1 >> text=Show on the timeline");
-    await eventually(() => labelsInSight(page), ["write 4136 · k", "write 4301 · k", "✗ read 4136 · k"]);
+    await eventually(() => labelsInSight(page), ["read 4301 · k", "write 4136 · k", "write 4301 · k", "✗ read 4136 · k"]);
     await shows(page, "#detail h3", `Operation ${run.indexes[2]}: read 4136`);
     const axis = await page.locator(".explorer-head").boundingBox();
     const heading = await page.locator("#proof-heading").boundingBox();
@@ -66,7 +66,7 @@ test("the proof has an address, and leads to the other operations and back to it
   await page.click("#finding-1 >> text=Show on the timeline");
   await page.reload();
   await ready(page);
-  await shows(page, "#matches", "3 of 604 operations match");
+  await shows(page, "#matches", "4 of 604 operations match");
   const range = await page.locator("#explorer-range").textContent();
   await page.click("text=Show all operations");
   await shows(page, "#matches", "604 of 604 operations match");

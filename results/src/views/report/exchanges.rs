@@ -22,6 +22,8 @@ pub(super) struct Section {
 
 #[derive(Debug, Serialize)]
 struct Row {
+    /// The index of its operation.
+    op: Option<u64>,
     api: String,
     caption: String,
     request: String,
@@ -67,6 +69,7 @@ pub(super) fn section(
 
 fn row(exchange: &Exchange, open: bool) -> Row {
     Row {
+        op: exchange.op,
         api: exchange.api.clone(),
         caption: visible(&exchange.caption()).into_owned(),
         request: layout(&exchange.request),

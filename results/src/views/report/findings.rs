@@ -6,43 +6,41 @@
 //!
 //! A finding's *kind* is the name of its anomaly. An *incident* is a period of the run in which findings cluster.
 
+mod groups;
+
 use std::collections::BTreeSet;
 
 use growler_checker::collections::index_sort::IndexSort;
 use growler_checker::finding::Finding;
 use growler_checker::verdict::collector::KEPT as FINDINGS_KEPT;
 use growler_checker::verdict::{Anomaly, Dropped, Facet, Precedence};
+use growler_plan::FaultEntry;
 use serde::Serialize;
 use serde_json::Value;
 
+use self::groups::Group;
 use super::axis::{Axis, Interval};
 use super::cause::{Cause, cause};
 use super::diagram::{self, Diagram, Subject};
-use super::exchanges;
 use super::picture::{Picture, draw};
 use super::replicas::{Replicas, replicas};
+use super::{exchanges, roles};
 use crate::analysis::finding_context::Situation;
-use crate::analysis::incidents::{Incident, Incidents, has_incidents};
+use crate::analysis::incidents::{DETAILED_MAX, nearest_faults};
 use crate::analysis::{common_traits, meaning};
 use crate::files::contents::Contents;
 use crate::text::narrative::api::ApiStory;
 use crate::text::narrative::{STEPS_MAX, Step, Story, tell};
 use crate::text::proof::shown_proof;
 use crate::text::visible::visible;
-use crate::text::words::{grouped, join_and, sentence_case};
+use crate::text::words::{join_and, sentence_case};
 use crate::verdict::Results;
-
-/// How many findings are shown in full. The first of each kind comes before the second of any.
-const DETAILED_MAX: usize = 40;
 
 /// The most findings that get a picture of their operations. Each picture takes about 5 kB.
 const PICTURED_MAX: usize = 300;
 
 /// The most findings that the report lists. With more, it would take many seconds to open.
 const LISTED_MAX: usize = 3_000;
-
-/// The most incidents by which findings are grouped. With more, a list by name is easier to read.
-const INCIDENTS_MAX: usize = 20;
 
 #[derive(Debug, Serialize)]
 pub(super) struct Findings {
@@ -56,6 +54,8 @@ pub(super) struct Findings {
     only_counted: u64,
     /// What the findings have in common.
     common_traits: Option<String>,
+    /// The phrases that the search takes as one term.
+    fault_terms: Vec<String>,
 }
 
 impl Findings {
@@ -71,6 +71,15 @@ impl Findings {
     /// Whether any finding has a diagram of what each replica held for its key.
     pub(super) fn show_replicas(&self) -> bool {
         self.all().any(|finding| finding.replicas.is_some())
+    }
+
+    /// The anomalies of the `listed` findings, each with all operations of its counterexample among those that it cites.
+    pub(super) fn cited(&self, listed: &[&Finding]) -> Vec<Anomaly> {
+        let mut anomalies: Vec<Anomaly> = listed.iter().map(|finding| finding.anomaly.clone()).collect();
+        for entry in self.all() {
+            anomalies[entry.number - 1].context.extend(&entry.operations);
+        }
+        anomalies
     }
 
     /// The number, kind and period of each finding that has a time, in the order of their numbers.
@@ -90,28 +99,6 @@ pub(super) struct Period {
     pub(super) interval: Interval,
 }
 
-/// The findings of one kind, or of one incident.
-#[derive(Debug, Serialize)]
-struct Group {
-    incident: Option<IncidentHeading>,
-    /// How many the checks counted.
-    count: usize,
-    /// How many of them `results.json` lists.
-    listed: usize,
-    /// The findings on the page, the simplest first. Never empty.
-    findings: Vec<Entry>,
-}
-
-#[derive(Debug, Serialize)]
-struct IncidentHeading {
-    /// From 1, in the order of time.
-    number: usize,
-    from_ns: u64,
-    to_ns: u64,
-    /// Each name among its findings, with their number.
-    kinds: Vec<(String, usize)>,
-}
-
 /// A finding as the page shows it.
 #[derive(Debug, Default, Serialize)]
 struct Entry {
@@ -127,17 +114,18 @@ struct Entry {
     situation: String,
     /// What the nodes' disks had lost, and the keys that rule out such faults, in sentences without a full stop.
     undone: Vec<String>,
-    /// The indexes of the operations in the proof.
+    /// Each target of the faults at its time, after the fault's kind: `partition n2`.
+    faults: Vec<String>,
+    /// The indexes of the operations in the counterexample.
     operations: Vec<u64>,
-    /// The operation with the wrong response.
-    wrong: Option<u64>,
+    /// The operations with wrong responses. The finding's text is about the first.
+    wrong: Vec<u64>,
     /// The `growler repro` command for it.
     command: Option<String>,
     /// The `growler shrink` command, if it came after a fault.
     shrink: Option<String>,
     /// For a finding of the check `api`, the headline of its counterexample, which the diagram shows in full.
     headline: Option<String>,
-    is_dated_closely: bool,
     /// How many wrong responses it explains.
     count: u64,
     /// The other causes that fit.
@@ -199,33 +187,24 @@ pub(super) fn findings(
     let mut seen = BTreeSet::new();
     let all = listed.iter().zip(1..).map(|(&finding, number)| {
         let situation = Situation::of(contents, finding, number <= DETAILED_MAX);
-        let mut entry = brief(contents, finding, situation.as_ref(), axis);
-        entry.number = number;
+        let (details, wrong) = roles::details(contents, finding, number <= DETAILED_MAX);
+        let operations = roles::counterexample(finding, &wrong);
+        let mut entry =
+            Entry { number, operations, wrong, ..brief(contents, finding, situation.as_ref(), axis) };
         entry.command = exchanges::command(contents, folder, number);
         if situation.as_ref().is_some_and(Situation::follows_fault) {
             entry.shrink = contents.shrink_line(folder, finding.name());
         }
-        if number <= PICTURED_MAX {
-            let details = &contents.details(finding, number <= DETAILED_MAX);
-            let subject = Subject { finding, details, contents };
-            if number <= DETAILED_MAX {
-                entry = detailed(entry, subject, situation.as_ref(), axis, &mut seen);
-            } else {
-                entry.picture = picture(subject, axis);
-            }
+        let subject = Subject { finding, details: &details, contents };
+        if number <= DETAILED_MAX {
+            entry = detailed(entry, subject, situation.as_ref(), axis, &mut seen);
+        } else if number <= PICTURED_MAX {
+            entry.picture = picture(subject, &entry, axis);
         }
         entry
     });
 
-    let (in_incidents, others): (Vec<_>, Vec<_>) = all.partition(Entry::belongs_to_incident);
-    let mut groups = match incidents_of(&in_incidents).filter(|_| has_incidents(contents)) {
-        Some(incidents) => {
-            let names = in_incidents.iter().map(|finding| finding.kind.clone()).collect();
-            Vec::from_iter(by_incident(in_incidents, &incidents).chain(by_kind(contents, others, names)))
-        }
-        None => by_kind(contents, in_incidents.into_iter().chain(others).collect(), BTreeSet::new()),
-    };
-    groups.sort_by_key(|group| group.findings[0].number);
+    let groups = groups::groups(contents, all.collect());
 
     let total = contents
         .results
@@ -240,67 +219,19 @@ pub(super) fn findings(
         marked_max: FINDINGS_KEPT,
         unlisted,
         common_traits: common_traits::sentence(contents),
+        fault_terms: fault_terms(contents.faults()),
     }
 }
 
-impl Entry {
-    fn belongs_to_incident(&self) -> bool {
-        self.period.is_some() && !self.allowed && self.is_dated_closely
+/// The terms by which the search finds these faults: each one's kind with each of its targets, such as `partition n2`.
+fn fault_terms<'f>(faults: impl IntoIterator<Item = &'f FaultEntry>) -> Vec<String> {
+    let mut terms = Vec::new();
+    for fault in faults {
+        terms.extend(fault.targets.iter().map(|target| format!("{} {target}", fault.fault).to_lowercase()));
     }
-
-    fn incident_index(&self, incidents: &Incidents) -> usize {
-        self.period.map_or(0, |period| incidents.index_at(period.from_ns))
-    }
-}
-
-/// Clusters the findings into incidents by time. `None` if a list by kind is easier to read: there are more than
-/// `INCIDENTS_MAX` incidents, or none has findings of several kinds.
-fn incidents_of(findings: &[Entry]) -> Option<Incidents> {
-    let periods = findings.iter().filter_map(|finding| finding.period);
-    let incidents = Incidents::of(periods.map(|period| (period.from_ns, period.to_ns)));
-
-    let count = incidents.all().len();
-    let names = BTreeSet::from_iter(
-        findings.iter().map(|finding| (finding.incident_index(&incidents), &finding.kind)),
-    );
-    (count <= INCIDENTS_MAX && names.len() > count).then_some(incidents)
-}
-
-fn by_incident(findings: Vec<Entry>, incidents: &Incidents) -> impl Iterator<Item = Group> {
-    let parts = grouped(findings.into_iter().map(|finding| (finding.incident_index(incidents), finding)));
-    parts.into_iter().map(|(index, members)| {
-        let Incident { from_ns, to_ns } = incidents.all()[index];
-        let kinds = grouped(members.iter().map(|finding| (&finding.kind, ())));
-        let kinds = kinds.into_iter().map(|(kind, all)| (kind.clone(), all.len())).collect();
-
-        let incident = Some(IncidentHeading { number: index + 1, from_ns, to_ns, kinds });
-        Group { incident, count: members.len(), listed: members.len(), findings: members }
-    })
-}
-
-/// Groups the findings by kind and label (such as `allowed`), each group in the order of their numbers. `in_incidents`
-/// has the kinds of the findings that are listed under an incident instead.
-fn by_kind(contents: &Contents<'_>, mut findings: Vec<Entry>, in_incidents: BTreeSet<String>) -> Vec<Group> {
-    findings.sort_by_key(|finding| finding.number);
-    let parts = grouped(findings.into_iter().map(|finding| ((finding.kind.clone(), finding.label), finding)));
-    let kinds: Vec<String> = parts.iter().map(|((kind, _), _)| kind.clone()).chain(in_incidents).collect();
-
-    let mut groups = Vec::new();
-    for ((kind, _), alike) in parts {
-        // Incidents, or a baseline's new and known findings, may divide one name.
-        let is_divided = kinds.iter().filter(|other| **other == kind).count() > 1;
-        let (count, listed) = if is_divided { (alike.len(), alike.len()) } else { counts(contents, &kind) };
-        groups.push(Group { incident: None, count, listed, findings: alike });
-    }
-    groups
-}
-
-/// How many findings are named `kind`, and how many of them `results.json` lists. The first number is `usize::MAX` if the
-/// results have no total for that name.
-fn counts(contents: &Contents<'_>, kind: &str) -> (usize, usize) {
-    let mut totals = contents.results.iter().flat_map(Results::totals);
-    let total = totals.find(|(name, _)| *name == kind).and_then(|(_, total)| usize::try_from(total).ok());
-    (total.unwrap_or(usize::MAX), contents.findings().iter().filter(|one| one.name() == kind).count())
+    terms.sort_unstable();
+    terms.dedup();
+    terms
 }
 
 /// The explanations of the other findings of `first`'s kind that cite no operations, which are shown as part of `first`.
@@ -317,7 +248,7 @@ fn other_explanations(contents: &Contents<'_>, first: &Anomaly) -> Vec<String> {
 
 /// Builds the fields that every finding has, even one that is not shown in full.
 fn brief(contents: &Contents<'_>, finding: &Finding, situation: Option<&Situation<'_>>, axis: Axis) -> Entry {
-    let Finding { check, anomaly, facts, .. } = finding;
+    let Finding { check, anomaly, .. } = finding;
     let standing = contents.results.as_ref().map(|results| results.standing(finding)).unwrap_or_default();
     let surroundings = situation.map(|situation| situation.surroundings);
     let span = situation.map(|situation| situation.span);
@@ -326,7 +257,6 @@ fn brief(contents: &Contents<'_>, finding: &Finding, situation: Option<&Situatio
         kind: anomaly.kind.clone(),
         key: anomaly.key.as_ref().map(|key| visible(&key.to_string()).into_owned()),
         explanation: anomaly.explanation.clone(),
-        is_dated_closely: situation.is_some_and(|situation| situation.is_dated_closely(facts)),
         period: span.filter(|_| contents.has_times()).map(|(from_ns, to_ns)| Period {
             from_ns,
             to_ns,
@@ -344,8 +274,7 @@ fn brief(contents: &Contents<'_>, finding: &Finding, situation: Option<&Situatio
             })
             .map(|text| sentence_case(&text))
             .collect(),
-        operations: shown_proof(anomaly).to_vec(),
-        wrong: contents.details(finding, false).wrong,
+        faults: situation.map(|situation| fault_terms(nearest_faults(situation))).unwrap_or_default(),
         others: other_explanations(contents, anomaly),
         title: meaning::title(&anomaly.kind),
         meaning: meaning::of(&anomaly.kind),
@@ -368,7 +297,7 @@ fn detailed<'c>(
     let Subject { finding, contents, .. } = subject;
     let Finding { anomaly, facts, .. } = finding;
     let story = tell(anomaly, contents.operations, contents.plan.as_ref(), axis.run_ns);
-    let replicas = replicas(subject, axis.run_ns);
+    let replicas = replicas(subject, &brief.wrong, axis.run_ns);
     let surroundings = situation.map(|situation| {
         // The picture of the replicas reaches back to an earlier operation.
         let (from, to) = situation.surroundings;
@@ -390,7 +319,7 @@ fn detailed<'c>(
         dropped: all_set_aside(&anomaly.dropped),
         surroundings,
         cause: situation.filter(|_| brief.period.is_some()).map(|situation| cause(contents, situation)),
-        picture: replicas.is_none().then(|| picture(subject, axis)).flatten(),
+        picture: replicas.is_none().then(|| picture(subject, &brief, axis)).flatten(),
         replicas,
         headline,
         ..brief
@@ -399,20 +328,20 @@ fn detailed<'c>(
 
 /// The picture of a finding's operations. `None` if there are too many, and for a finding of the check `api`, whose
 /// requests come from one client and need no lanes.
-fn picture(subject: Subject<'_>, axis: Axis) -> Option<Picture> {
+fn picture(subject: Subject<'_>, entry: &Entry, axis: Axis) -> Option<Picture> {
     let Subject { finding, details, contents } = subject;
     let Finding { anomaly, facts, .. } = finding;
-    // `tell` truncates a long context at its end, so the wrong response goes first.
-    let others = anomaly.context.iter().copied().filter(|&index| Some(index) != details.wrong);
-    let others = others.filter(|&index| !is_long_after(contents, index, details.wrong));
+    // `tell` truncates a long context at its end, so the counterexample goes first.
+    let others = anomaly.context.iter().filter(|index| entry.operations.binary_search(index).is_err());
+    let context = entry.operations.iter().chain(others).copied();
     let shown = Anomaly {
-        context: details.wrong.into_iter().chain(others).collect(),
+        context: context.filter(|&index| !is_long_after(contents, index, details.wrong)).collect(),
         ..Anomaly::claim(&anomaly.kind, shown_proof(anomaly))
     };
 
     let story = tell(&shown, contents.operations, contents.plan.as_ref(), axis.run_ns)?;
     (ApiStory::of(facts).is_none() && story.steps.len() <= STEPS_MAX)
-        .then(|| draw(&story, anomaly, facts, details, axis.run_ns))
+        .then(|| draw(&story, anomaly, facts, details, &entry.wrong, axis.run_ns))
 }
 
 /// Whether operation `index` began more than 10 s after the wrong one. Drawing it would fill the picture with the

@@ -1,11 +1,16 @@
 //! What the report adds to the summary at its top: the start, the versions, and the figures in large type.
 
+use std::ops::Range;
+
+use growler_checker::finding::NoteKind;
 use growler_checker::verdict::Validity;
 use growler_plan::Plan;
 use serde::Serialize;
 
+use crate::analysis::performance::INTERRUPTION_NS;
 use crate::files::contents::Contents;
-use crate::text::words::{count, moment};
+use crate::text::words::{count, counted, duration, moment, seconds};
+use crate::verdict::Verdict;
 use crate::verdict::figures::{Metric, Performance, Scope};
 
 #[derive(Debug, Serialize)]
@@ -13,6 +18,8 @@ pub(super) struct Overview {
     started: String,
     versions: String,
     figures: Vec<Figure>,
+    /// For a pass, the notes on what was not tested. They limit the verdict, so they are not folded like the others.
+    untested: Vec<String>,
 }
 
 /// A number that is shown in large type.
@@ -23,17 +30,28 @@ struct Figure {
     note: String,
 }
 
-pub(super) fn overview(contents: &Contents<'_>, performance: Option<&Performance>) -> Overview {
+pub(super) fn overview(
+    contents: &Contents<'_>,
+    performance: Option<&Performance>,
+    interruptions: Option<&[Range<u64>]>,
+) -> Overview {
     let test = contents.test.as_ref();
     let versions = test.iter().flat_map(|t| &t.versions).map(|(name, version)| format!("{name} {version}"));
+    let notes = contents.results.iter().filter(|all| all.verdict == Verdict::Pass).flat_map(|all| &all.notes);
+    let untested = notes.filter(|note| note.kind == NoteKind::NotTested);
     Overview {
         started: test.map(|t| moment(&t.timings.started)).unwrap_or_default(),
         versions: versions.collect::<Vec<_>>().join(", "),
-        figures: figures(contents, performance),
+        figures: figures(contents, performance, interruptions),
+        untested: untested.map(ToString::to_string).collect(),
     }
 }
 
-fn figures(contents: &Contents<'_>, performance: Option<&Performance>) -> Vec<Figure> {
+fn figures(
+    contents: &Contents<'_>,
+    performance: Option<&Performance>,
+    interruptions: Option<&[Range<u64>]>,
+) -> Vec<Figure> {
     let stats = contents.counts();
     let mut figures = vec![Figure {
         name: "operations",
@@ -59,6 +77,9 @@ fn figures(contents: &Contents<'_>, performance: Option<&Performance>) -> Vec<Fi
         figures.push(Figure { name: "faults took effect", value, note });
     }
     figures.extend(performance.and_then(|performance| recovery_figure(contents, performance)));
+    if let Some((performance, interruptions)) = performance.zip(interruptions) {
+        figures.push(interruption_figure(contents, performance.duration_ns, interruptions));
+    }
     figures.extend(performance.and_then(availability_figure));
     figures
 }
@@ -71,10 +92,27 @@ fn recovery_figure(contents: &Contents<'_>, performance: &Performance) -> Option
     Some(Figure { name: "recovery time", value: value(performance, Scope::Overall, Metric::Recovery)?, note })
 }
 
+fn interruption_figure(contents: &Contents<'_>, load_ns: u64, interruptions: &[Range<u64>]) -> Figure {
+    let lengths = interruptions.iter().map(|period| period.end - period.start);
+    // The other workloads of a run have their own histories, and may have been served meanwhile.
+    let shared =
+        contents.test.as_ref().filter(|test| test.chosen.is_some() || !test.other_workloads.is_empty());
+    let whose = shared.map(|test| format!(" for {}", test.workload)).unwrap_or_default();
+    let periods = match lengths.clone().max() {
+        Some(longest) => {
+            format!("{}, the longest {}", counted(interruptions.len(), "interruption"), seconds(longest))
+        }
+        None => format!("no interruption of {} or more", duration(INTERRUPTION_NS)),
+    };
+    let note = format!("of {} of load{whose}: {periods}", seconds(load_ns));
+    Figure { name: "without service", value: seconds(lengths.sum()), note }
+}
+
 fn availability_figure(performance: &Performance) -> Option<Figure> {
-    let value = value(performance, Scope::Healthy, Metric::Availability)?;
-    let note = "of the requests outside faults and recoveries were served".to_owned();
-    Some(Figure { name: "availability", value, note })
+    let calm = value(performance, Scope::Healthy, Metric::Availability).filter(|_| performance.faults_ns > 0);
+    let calm = calm.map(|share| format!("; {share} outside faults and recoveries")).unwrap_or_default();
+    let value = value(performance, Scope::Overall, Metric::Availability)?;
+    Some(Figure { name: "availability", value, note: format!("of the requests were served{calm}") })
 }
 
 fn value(performance: &Performance, scope: Scope, metric: Metric) -> Option<String> {

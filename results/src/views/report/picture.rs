@@ -61,6 +61,8 @@ pub(super) struct Picture {
     ticks: Vec<Tick>,
     headline: Option<String>,
     callout: Option<Callout>,
+    /// The index of the operation that the callout belongs to.
+    culprit: Option<u64>,
     arrows: Vec<Arrow>,
     /// The number of context operations that were left out for lack of room.
     omitted: usize,
@@ -138,27 +140,28 @@ enum Mark {
     FaultEnd(usize),
 }
 
-/// Lays out the picture of `story`, and marks the operation that `anomaly` shows to be impossible. While the picture is
+/// Lays out the picture of `story`, and marks the `wrong` responses that `anomaly` shows to be impossible. While the picture is
 /// wider than `WIDTH_MAX`, it drops the context operation that is farthest from the end of the proof.
 pub(super) fn draw(
     story: &Story<'_>,
     anomaly: &Anomaly,
     facts: &Facts,
     details: &Details,
+    wrong: &[u64],
     run_end_ns: u64,
 ) -> Picture {
     let contradiction = contradiction::describe(anomaly, facts, details, story);
     let label = Label { with_key: false, is_of_bank: is_of_bank(anomaly, facts) };
     let is_needed = |step: &Step<'_>| {
         let index = step.op.index;
-        step.proof || contradiction.iter().any(|found| found.culprit == index || found.cited.contains(&index))
+        step.proof || wrong.contains(&index) || contradiction.iter().any(|found| found.cited.contains(&index))
     };
     let steps = story.steps.iter().map(|step| Step { op: step.op, proof: is_needed(step) }).collect();
     let mut shown = Story { steps, omitted: 0, faults: story.faults.clone(), span: story.span };
     let centre = shown.steps.iter().rfind(|step| step.proof).map_or(0, |step| step.op.index);
     // While the picture is too wide, drop the context operation that is farthest from the end of the proof.
     loop {
-        let picture = lay_out(&shown, contradiction.as_ref(), label, run_end_ns);
+        let picture = lay_out(&shown, contradiction.as_ref(), wrong, label, run_end_ns);
         let context = shown.steps.iter().enumerate().filter(|(_, step)| !step.proof);
         match context.max_by_key(|(_, step)| step.op.index.abs_diff(centre)) {
             Some((farthest, _)) if picture.width > WIDTH_MAX && shown.steps.len() > 1 => {
@@ -172,6 +175,7 @@ pub(super) fn draw(
 fn lay_out(
     story: &Story<'_>,
     contradiction: Option<&Contradiction>,
+    wrong: &[u64],
     label: Label,
     run_end_ns: u64,
 ) -> Picture {
@@ -195,7 +199,7 @@ fn lay_out(
         bar.x = x_of(Mark::Start(i)).unwrap_or(GUTTER);
         bar.y = y_of(*lane) + (LANE - BAR) / 2.0;
         bar.width = rounded((x_of(Mark::End(i)).unwrap_or(GUTTER + end) - bar.x).max(1.0));
-        bar.marked = culprit == Some(i);
+        bar.marked = wrong.contains(&bar.index);
     }
     let bars: Vec<Bar> = bars.into_iter().map(|(_, bar)| bar).collect();
     let bands = story.faults.iter().enumerate().map(|(i, fault)| {
@@ -220,6 +224,7 @@ fn lay_out(
         lanes: names.into_iter().enumerate().map(|(lane, label)| Lane { y: y_of(lane), label }).collect(),
         headline: contradiction.map(|found| found.headline.clone()),
         callout,
+        culprit: contradiction.map(|found| found.culprit),
         omitted: 0,
         upright: upright::lay_out(story, &marks(story, run_end_ns)),
     }

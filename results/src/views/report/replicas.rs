@@ -6,6 +6,7 @@
 mod cells;
 mod missing;
 mod picture;
+mod status;
 
 use growler_checker::anomaly::DIVERGED;
 use growler_checker::history::Operation;
@@ -14,6 +15,7 @@ use growler_plan::FaultEntry;
 use serde::Serialize;
 
 use super::diagram::Subject;
+use crate::analysis::finding_context::missed_write;
 use crate::text::words::{clipped, join_and, seconds};
 use cells::{Cells, ReplicaValue};
 use missing::Missing;
@@ -60,8 +62,8 @@ struct Row {
 }
 
 /// Compares the replicas of the key of the finding `subject`, in a run that lasted `run_ns`. `None` if the finding is not
-/// about the final state, or the key has no final reads.
-pub(super) fn replicas(subject: Subject<'_>, run_ns: u64) -> Option<Replicas> {
+/// about the final state, or the key has no final reads. `wrong` has the indexes of its wrong responses.
+pub(super) fn replicas(subject: Subject<'_>, wrong: &[u64], run_ns: u64) -> Option<Replicas> {
     let Subject { finding, details, contents } = subject;
     let anomaly = &finding.anomaly;
     let compared = details.replicas.as_ref()?;
@@ -69,17 +71,17 @@ pub(super) fn replicas(subject: Subject<'_>, run_ns: u64) -> Option<Replicas> {
         contents.operations.iter().filter(|op| op.invocation.key == anomaly.key).copied().collect();
     let answers: Vec<_> =
         compared.reads.iter().map(|&read| contents.operation(read).copied()).collect::<Option<_>>()?;
-    let missing = missing::missing(anomaly, compared, &of_key, contents.plan.as_ref(), run_ns);
-    let starts = missing.first_ns().into_iter().chain(named(anomaly, &of_key).map(Operation::start_ns));
+    let missed = missed_write(contents, &finding.facts).map(|write| write.index);
+    let missing = missing::missing(anomaly, compared, missed, &of_key, contents.plan.as_ref(), run_ns);
+    let starts = missing.first_ns.into_iter().chain(named(anomaly, &of_key).map(Operation::start_ns));
     let since = answers.iter().map(Operation::start_ns).min()?;
     let from = starts.chain([since]).min()?;
     let to = answers.iter().filter_map(Operation::end_ns).max().unwrap_or(since);
     let faults: Vec<&FaultEntry> = contents.faults().filter(|f| f.overlaps(from, to, run_ns)).collect();
-    let rows = rows(anomaly, &answers, details.wrong);
+    let rows = rows(anomaly, &answers, wrong);
     let held: Vec<ReplicaValue> = rows.iter().map(|row| row.cells.held()).collect();
     let ends = (answers.as_slice(), held.as_slice());
-    let draw =
-        |frame| picture::draw(&of_key, ends, details.wrong, &missing, &faults, (from, to, run_ns), frame);
+    let draw = |frame| picture::draw(&of_key, ends, wrong, &missing, &faults, (from, to, run_ns), frame);
     Some(Replicas {
         asked: answers.first()?.is_replica_read(),
         columns: Columns {
@@ -106,14 +108,14 @@ fn named<'o, 'a>(
     of_key.iter().filter(|op| anomaly.ops.contains(&op.invocation.index))
 }
 
-fn rows(anomaly: &Anomaly, answers: &[Operation<'_>], wrong: Option<u64>) -> Vec<Row> {
+fn rows(anomaly: &Anomaly, answers: &[Operation<'_>], wrong: &[u64]) -> Vec<Row> {
     let cells = cells::side_by_side(answers);
     let row = |(op, cells): (&Operation<'_>, Cells)| Row {
         node: clipped(&cells::source(op)),
         cells,
         read: seconds(op.end_ns().unwrap_or(op.start_ns())),
         index: op.invocation.index,
-        is_wrong: Some(op.index) == wrong,
+        is_wrong: wrong.contains(&op.index),
         proof: anomaly.ops.contains(&op.invocation.index),
     };
     answers.iter().zip(cells).map(row).collect()

@@ -11,6 +11,7 @@ use minijinja::value::Serde;
 use minijinja::{Value, context};
 use serde_json::Value as Json;
 
+use super::axis::Axis;
 use super::tracks::outcome_name;
 use super::{convergence, copies};
 use crate::analysis::availability::{Availability, Part};
@@ -25,13 +26,14 @@ pub(super) fn tables(
     contents: &Contents<'_>,
     functions: BTreeMap<String, FunctionCounts>,
     availability: &Availability,
+    axis: Axis,
 ) -> Value {
     let checks = contents.results.iter().flat_map(|results| &results.checks);
     context! {
         checks => checks.map(check).collect::<Value>(),
         functions => functions.into_iter().map(function).collect::<Value>(),
         rejections_are_ok => contents.model().is_some_and(|model| ModelKind::of(model).is_api()),
-        faults => contents.faults().map(fault).collect::<Value>(),
+        faults => contents.faults().map(|one| fault(one, axis)).collect::<Value>(),
         recoveries => contents.recoveries().iter().map(recovery).collect::<Value>(),
         recovery_matrix => matrix(contents.recoveries()),
         availability => availability.in_order().map(error_free_seconds).collect::<Value>(),
@@ -70,7 +72,7 @@ fn function((name, counts): (String, FunctionCounts)) -> Value {
     }
 }
 
-fn fault(fault: &FaultEntry) -> Value {
+fn fault(fault: &FaultEntry, axis: Axis) -> Value {
     let window = |from: u64, to: Option<u64>| {
         format!("{} – {}", seconds(from), to.map_or_else(|| "end".to_owned(), seconds))
     };
@@ -81,6 +83,7 @@ fn fault(fault: &FaultEntry) -> Value {
         planned => fault.planned.map_or_else(|| "–".to_owned(), |[from, to]| window(from, Some(to))),
         actual => fault.actual.map_or_else(|| "–".to_owned(), |(from, to)| window(from, to)),
         start_ns => fault.actual.map(|(from, _)| from),
+        interval => Serde(fault.window(axis.run_ns).map(|(from, to)| axis.interval(from, to))),
         outcome => outcome_name(fault),
         reason => fault.reason.as_deref(),
         evidence => in_words(&fault.evidence),

@@ -21,7 +21,7 @@ use crate::files::test_file::{Outage, Phase};
 use crate::series::Series;
 use crate::text::narrative::fault_sentence;
 use crate::text::visible::visible;
-use crate::text::words::{duration, grouped, seconds};
+use crate::text::words::{abridged, duration, grouped, seconds};
 use crate::verdict::Results;
 
 /// The most rows for one partition's leaders, or one kind of fault. Further concurrent bars share the last row.
@@ -114,26 +114,34 @@ fn unlisted_anomalies(contents: &Contents<'_>, findings: &Findings, axis: Axis) 
     marks.into_values().collect()
 }
 
-/// A label for each stretch of overlapping faults, given in order of their starts: one fault's title, or the kinds of several.
+/// A label for each stretch in which the same faults were active: one fault's title, or the kinds of several. `windows` are in
+/// the order of their starts.
 fn band_labels(windows: &[((u64, u64), &FaultEntry)], axis: Axis) -> Value {
-    let mut stretches: Vec<(u64, u64, Vec<&FaultEntry>)> = Vec::new();
-    for &((from, to), fault) in windows {
-        match stretches.last_mut() {
-            Some((_, end, faults)) if from < *end => {
-                *end = to.max(*end);
-                faults.push(fault);
-            }
-            _ => stretches.push((from, to, vec![fault])),
-        }
-    }
-    let label = |(from, to, faults): (u64, u64, Vec<&FaultEntry>)| {
+    let mut edges: Vec<u64> = windows.iter().flat_map(|&((from, to), _)| [from, to]).collect();
+    edges.sort_unstable();
+    edges.dedup();
+
+    let mut waiting = windows.iter().peekable();
+    let mut active: Vec<&((u64, u64), &FaultEntry)> = Vec::new();
+    let mut labels = Vec::new();
+    for (&from, &to) in edges.iter().zip(edges.iter().skip(1)) {
+        active.extend(std::iter::from_fn(|| waiting.next_if(|((start, _), _)| *start <= from)));
+        active.retain(|((_, end), _)| *end > from);
+        let faults: Vec<&FaultEntry> = active.iter().map(|(_, fault)| *fault).collect();
+        let Some(last) = faults.last() else { continue };
+
         let kinds = grouped(faults.iter().map(|fault| (visible(kind_of(fault)), ())));
         let kinds: Vec<_> = kinds.into_iter().map(|(kind, _)| kind).collect();
-        let label = if let [fault] = faults[..] { title(fault) } else { kinds.join(", ") };
-        let about = format!("{}: {} to {}", titles(&faults), seconds(from), seconds(to));
-        context! { interval => Serde(axis.interval(from, to)), label, about, hue => hue(&faults[0].fault) }
-    };
-    stretches.into_iter().map(label).collect()
+        let label = if faults.len() == 1 { title(last) } else { kinds.join(", ") };
+        let each = active.iter().map(|((start, end), fault)| {
+            format!("{}: {} to {}", titles(&[*fault]), seconds(*start), seconds(*end))
+        });
+        let about = abridged(&each.collect::<Vec<_>>());
+        labels.push(
+            context! { interval => Serde(axis.interval(from, to)), label, about, hue => hue(&last.fault) },
+        );
+    }
+    labels.into()
 }
 
 /// The kind of a fault for display. An annotation from `growler mark` is stored as `told`, but shown as `mark`.

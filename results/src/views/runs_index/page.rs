@@ -1,7 +1,6 @@
 //! The `index.html` of `growler runs`: one self-contained, sortable table of runs, with a relative link to each report.
 
-use std::fs::File;
-use std::io::{self, ErrorKind, Read};
+use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 
 use minijinja::value::Serde;
@@ -10,6 +9,7 @@ use minijinja::{Value, context};
 use super::entry::{Entry, Status};
 use super::table::{COLUMNS, Column};
 use crate::files::contents::ReportError;
+use crate::files::directory::{RUNS_INDEX, is_runs_index};
 use crate::files::run::{RunError, replace_file};
 use crate::text::escape::relative_url;
 use crate::text::words::displayed;
@@ -17,9 +17,6 @@ use crate::verdict::Verdict;
 use crate::views::report::{STYLE, render_template};
 
 const TEMPLATE: &str = include_str!("index.html");
-
-/// The start of the page. Only a file that starts with this is replaced, so it must not change.
-const SIGNATURE: &str = "<!doctype html>\n<!-- growler runs index -->";
 
 /// The most characters in a cell or a note.
 const TEXT_CHARS_MAX: usize = 1_000;
@@ -62,7 +59,7 @@ pub(super) fn write(
         return skipped("the directory is itself a run or a suite, whose report has that name");
     }
     match path.symlink_metadata() {
-        Ok(found) if found.is_file() && is_index(&path) => {}
+        Ok(found) if found.is_file() && is_runs_index(&path) => {}
         _ if entries.is_empty() => return Ok(None),
         Ok(_) => return skipped("it exists and is not an index of runs"),
         Err(_) => {}
@@ -77,11 +74,6 @@ pub(super) fn write(
         Err(RunError::Io { path, source, .. }) => Err(PageError::Io { path, source }),
         Err(error) => Err(ReportError::from(error).into()),
     }
-}
-
-fn is_index(path: &Path) -> bool {
-    let mut head = [0; SIGNATURE.len()];
-    File::open(path).and_then(|mut file| file.read_exact(&mut head)).is_ok() && head == SIGNATURE.as_bytes()
 }
 
 fn shown(text: &str) -> String {
@@ -119,7 +111,7 @@ fn render(entries: &[Entry], notes: &[String]) -> Result<String, ReportError> {
     let relative = |entry: &Entry| Entry { directory: entry.relative.display().to_string(), ..entry.clone() };
     let columns: Vec<_> = COLUMNS.iter().map(|column| (column.title, column.number.is_some())).collect();
     let page = context! {
-        signature => Value::from_safe_string(SIGNATURE.to_owned()),
+        signature => Value::from_safe_string(RUNS_INDEX.to_owned()),
         style => Value::from_safe_string([STYLE, include_str!("index.css")].concat()),
         script => Value::from_safe_string(include_str!("sort.js").to_owned()),
         tally => tally(entries),

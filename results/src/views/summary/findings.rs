@@ -45,7 +45,7 @@ pub(super) fn diagnostics(contents: &Contents<'_>) -> Vec<Diagnostic> {
     if let Some(first) = diagnostics.first_mut() {
         first.notes.extend(common_traits::sentence(contents));
     }
-    incidents::mark(&mut diagnostics, contents, results);
+    incidents::mark(&mut diagnostics, contents);
     diagnostics
 }
 

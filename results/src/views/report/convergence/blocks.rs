@@ -293,9 +293,11 @@ pub(super) fn availability(stats: &Stats<'_>) -> Block {
         rows: sides.iter().filter_map(row).collect(),
         folded: false,
     };
-    let judged = stats.number("judged_sides").filter(|&judged| judged > 0);
+    // Without `--min-availability` the check counts its sides all the same, against a minimum of 0.
+    let below = stats.found("unavailable");
+    let has_minimum = stats.get("floor").is_some() || below > 0;
+    let judged = stats.number("judged_sides").filter(|&judged| judged > 0 && has_minimum);
     let note = judged.map(|judged| {
-        let below = stats.found("unavailable");
         let sides = if judged == 1 { "side was" } else { "sides were" };
         format!("{} {sides} checked against a minimum; {} fell below it.", count(judged), count(below))
     });

@@ -451,15 +451,15 @@ function selectOperations(operations, filter, { form, forms, slots, keyNames, wo
   }
   /** @param {string} wanted @returns {(name: string) => boolean} */
   const exactly = wanted => {
-    const bare = /^".*"$/.test(wanted) ? unquoted(wanted) : wanted;
-    return name => name === wanted || name === bare;
+    const trimmed = wanted.trim(), bare = /^".*"$/.test(trimmed) ? unquoted(trimmed) : trimmed;
+    return name => name === wanted || name === trimmed || name === bare;
   };
   if (filter.key) {
     hitKeys(hits, slots, markEntries(keyNames, exactly(filter.key)));
     narrow();
   }
   if (filter.value) {
-    hitValues(hits, slots, filter.value, markEntries(words, exactly(filter.value)));
+    hitValues(hits, slots, filter.value.trim(), markEntries(words, exactly(filter.value)));
     narrow();
   }
 

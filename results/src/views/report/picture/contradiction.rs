@@ -94,6 +94,11 @@ fn showed(op: &Operation<'_>, value: &Value) -> String {
     }
 }
 
+/// What a condition required or found. "Required nothing" would say that there was no condition.
+fn item(value: &Value) -> String {
+    if value.is_null() { "no item".to_owned() } else { text(value) }
+}
+
 fn client(op: &Operation<'_>) -> String {
     if let Some(write) = op.carried() {
         return format!("window {}", write.window);
@@ -165,7 +170,14 @@ impl<'h> PicturedFinding<'_, 'h> {
             RegisterFacts::AppliedOnOldValue { missed }
             | RegisterFacts::StaleValue { missed, .. }
             | RegisterFacts::RolledBack { missed, .. } => {
-                let Missed { observed, newer, expected, order, .. } = missed;
+                let Missed { read, observed, newer, expected, order, .. } = missed;
+                // The facts describe only one of the two responses that prove a rollback.
+                let is_other = read.index() != Some(self.wrong.index);
+                let observed = match facts {
+                    RegisterFacts::RolledBack { .. } if is_other => seen(&self.wrong)
+                        .filter(|_| self.other.is_some_and(|other| precedes(&other, &self.wrong)))?,
+                    _ => observed,
+                };
                 let older = match order {
                     Order::RealTime { first, second, .. } if second == newer => first.index(),
                     Order::LastWrite { write } => write.index(),
@@ -206,11 +218,15 @@ impl<'h> PicturedFinding<'_, 'h> {
         let (headline, callout) = match required(op) {
             Some(required) if is_ok && required != found => (
                 format!("{call} was applied to {key} although its condition was false"),
-                format!("required {}, but replaced {value}", text(required)),
+                if found.is_null() {
+                    format!("required {}, but found no item", text(required))
+                } else {
+                    format!("required {}, but replaced {value}", item(required))
+                },
             ),
             Some(required) if op.condition_failed() && required == found => (
                 format!("{call} on {key} was rejected although its condition was true"),
-                format!("required {value}, found {value}, and was rejected"),
+                format!("required {0}, found {0}, and was rejected", item(found)),
             ),
             _ if self.kind == dynamodb::WRONG_RETURN_VALUES
                 && !found.is_null()

@@ -1,21 +1,33 @@
 //! The acknowledged writes of a key that some replica lacks, as the rows of a table.
 
-use growler_checker::finding::details::{Replicas, WriteStatus};
+use growler_checker::finding::details::{Replicas, ReplicatedWrite, WriteStatus};
 use growler_checker::history::{Operation, Version};
 use growler_checker::verdict::Anomaly;
 use growler_plan::Plan;
 use serde::Serialize;
 
 use super::cells::source;
+use super::status::all_writes;
 use crate::text::narrative::Step;
 use crate::text::words::{clipped, join_and, seconds};
+
+/// The most rows in the folded part of the table.
+const FOLDED_MAX: usize = 100;
 
 /// The writes that some replica lacks.
 #[derive(Debug, Default, Serialize)]
 pub(super) struct Missing {
-    pub(super) writes: Vec<Write>,
-    /// How many more such writes are not listed.
-    omitted: usize,
+    /// The rows that are always shown.
+    writes: Vec<Write>,
+    /// How many more such writes there are, and the rows of the first of them.
+    more: usize,
+    folded: Vec<Write>,
+    /// The indexes of all writes that some replica lacks, sorted.
+    #[serde(skip)]
+    lacked: Vec<u64>,
+    /// When the first of the writes was invoked.
+    #[serde(skip)]
+    pub(super) first_ns: Option<u64>,
     /// Whether any write has a version. The column is hidden otherwise.
     versions: bool,
     /// Whether any write fills the column `known`.
@@ -30,55 +42,76 @@ pub(super) struct Missing {
 #[derive(Debug, Serialize)]
 pub(super) struct Write {
     pub(super) index: u64,
-    #[serde(skip)]
-    start_ns: u64,
     time: String,
     sentence: String,
     version: String,
     /// Replicas that hold it.
-    pub(super) shown: String,
+    shown: String,
     /// Replicas that received it, and hold another version.
     known: String,
     /// Replicas that have not received it.
-    pub(super) missing: String,
+    missing: String,
     /// The faults that were active when it was written.
     meanwhile: String,
+    /// Whether the finding is about it.
     proof: bool,
 }
 
 impl Missing {
-    /// When the first of the writes was invoked.
-    pub(super) fn first_ns(&self) -> Option<u64> {
-        self.writes.iter().map(|write| write.start_ns).min()
+    /// The rows of all writes that are listed, folded or not.
+    pub(super) fn rows(&self) -> impl Iterator<Item = &Write> {
+        self.writes.iter().chain(&self.folded)
+    }
+
+    /// Whether the finding is about the write with this index.
+    pub(super) fn is_proof(&self, index: u64) -> bool {
+        self.writes.iter().any(|write| write.proof && write.index == index)
+    }
+
+    /// Whether some replica lacks the write with this index.
+    pub(super) fn is_lacked(&self, index: u64) -> bool {
+        self.lacked.binary_search(&index).is_ok()
     }
 }
 
-/// Builds a row for each write in `compared`, with its status on each replica. `of_key` has the key's operations, sorted by
-/// index.
+/// Builds a row for each write that some replica in `compared` lacks, and for the write `named` that the finding's text is about.
+/// `of_key` has the key's operations, sorted by index.
 pub(super) fn missing(
     anomaly: &Anomaly,
     compared: &Replicas,
+    named: Option<u64>,
     of_key: &[Operation<'_>],
     plan: Option<&Plan>,
     run_ns: u64,
 ) -> Missing {
-    let find = |index: &u64| of_key.binary_search_by_key(index, |op| op.index).ok().map(|at| &of_key[at]);
-    let mut writes = Vec::new();
-    for write in &compared.writes {
-        let statuses = compared.reads.iter().zip(&write.statuses);
-        let by: Vec<_> = statuses.filter_map(|(read, status)| Some((find(read)?, *status))).collect();
-        writes.extend(
-            find(&write.op).map(|op| write_row(op, &by, anomaly.ops.contains(&write.op), plan, run_ns)),
-        );
-    }
+    let find = |index: u64| of_key.binary_search_by_key(&index, |op| op.index).ok().map(|at| of_key[at]);
+    let Some(reads) = compared.reads.iter().map(|&read| find(read)).collect::<Option<Vec<_>>>() else {
+        return Missing::default();
+    };
+    let all = all_writes(compared, of_key, &reads, named, &anomaly.ops);
+    let is_proof = |index: u64| Some(index) == named || anomaly.ops.contains(&index);
+    let row = |write: &ReplicatedWrite| {
+        let by: Vec<_> = reads.iter().zip(write.statuses.iter().copied()).collect();
+        Some(write_row(&find(write.op)?, &by, is_proof(write.op), plan, run_ns))
+    };
 
+    let (first, rest): (Vec<_>, Vec<_>) = all
+        .iter()
+        .partition(|write| is_proof(write.op) || compared.writes.iter().any(|listed| listed.op == write.op));
+    let lacked = all.iter().filter(|write| write.statuses.contains(&Some(WriteStatus::Absent)));
+    let writes: Vec<Write> = first.into_iter().filter_map(row).collect();
+    let folded: Vec<Write> = rest.iter().copied().take(FOLDED_MAX).filter_map(row).collect();
+    let any = |cell: fn(&Write) -> &String| writes.iter().chain(&folded).any(|write| !cell(write).is_empty());
     Missing {
-        versions: writes.iter().any(|write| !write.version.is_empty()),
-        known: writes.iter().any(|write| !write.known.is_empty()),
-        faults: writes.iter().any(|write| !write.meanwhile.is_empty()),
+        versions: any(|write| &write.version),
+        known: any(|write| &write.known),
+        faults: any(|write| &write.meanwhile),
         forgetful: compared.may_forget && !writes.is_empty(),
+        lacked: lacked.map(|write| write.op).collect(),
+        first_ns: all.iter().filter_map(|write| find(write.op)).map(|op| op.start_ns()).min(),
+        more: rest.len(),
         writes,
-        omitted: compared.omitted,
+        folded,
     }
 }
 
@@ -104,7 +137,6 @@ fn write_row(
     let version = op.completion.and_then(|event| event.extra().version.as_ref());
     Write {
         index: op.invocation.index,
-        start_ns: op.start_ns(),
         time: seconds(op.start_ns()),
         sentence: Step { op: *op, proof }.sentence(),
         version: version.map(plain).unwrap_or_default(),
@@ -149,7 +181,7 @@ pub(super) mod tests {
         let mut finding = Finding::of(anomaly.clone(), Facts::Unstated);
         "convergence".clone_into(&mut finding.check);
         let compared = details_of(&finding, setting, true).replicas.unwrap();
-        missing(&anomaly, &compared, operations, None, 1)
+        missing(&anomaly, &compared, None, operations, None, 1)
     }
 
     fn rows(missing: &Missing) -> Vec<[&str; 4]> {
@@ -225,7 +257,7 @@ pub(super) mod tests {
         history = dressed(replica(history, 3), "n1", json!("n1/1:3"), json!({"n1/1": 20}));
         history = dressed(replica(history, ()), "n2", json!(""), json!({}));
         let missing = found(&history.events(), &[0]);
-        assert_eq!((missing.writes.len(), missing.omitted), (8, 12));
+        assert_eq!((missing.writes.len(), missing.more, missing.folded.len()), (8, 12, 12));
         let versions: Vec<_> = missing.writes.iter().map(|w| w.version.as_str()).collect();
         assert_eq!(versions[..3], ["n1/1:1", "n1/1:3", "n1/1:15"]);
     }

@@ -3,8 +3,9 @@
 //!
 //! Time is to scale, unlike in a counterexample's picture: writes lost in a partition precede the reads that reveal the
 //! loss by seconds, and their exact order rarely matters. A write is therefore a mark, not a bar. Only the writes that
-//! the table of missing writes lists get a label, if there is room.
+//! the table of missing writes lists get a label, if there is room. The write that the finding is about has the first claim.
 
+use growler_checker::collections::index_sort::IndexSort;
 use growler_checker::evaluation::details::is_write;
 use growler_checker::history::{Operation, Outcome, REPLICA_READ};
 use growler_plan::FaultEntry;
@@ -46,11 +47,11 @@ const BAND_ROW: f64 = 20.0;
 const FOOT: f64 = 38.0;
 /// The height of an ordinary write's mark.
 const MARK: f64 = 10.0;
-/// The height of the mark of a write that the table of missing writes lists.
+/// The height of the mark of a write that some replica lacks.
 const TALL: f64 = 18.0;
 /// The width of a letter.
 const LETTER: f64 = 7.3;
-/// The most writes that are drawn. The last ones are kept.
+/// The most writes that are drawn.
 const MARKS_MAX: usize = 2_000;
 /// The margin before the period that is shown, as a fraction of its length.
 const BEFORE: f64 = 0.05;
@@ -68,6 +69,8 @@ pub(super) struct KeyPicture {
     lanes: Vec<Lane>,
     bands: Vec<Band>,
     marks: Vec<Mark>,
+    /// How many writes of the period have no mark, because there are too many.
+    undrawn: usize,
     reads: Vec<Read>,
     ticks: Vec<TimeTick>,
 }
@@ -102,7 +105,7 @@ struct Mark {
     width: f64,
     height: f64,
     outcome: &'static str,
-    /// `missing` if some replica lacks it, `held` for any other listed write, or empty.
+    /// `missing` if some replica lacks it, `held` for any other write that the finding is about, or empty.
     role: &'static str,
     label: String,
     about: String,
@@ -113,6 +116,8 @@ struct Read {
     x: f64,
     y: f64,
     is_wrong: bool,
+    /// Whether it has the label of its lane's wrong reads.
+    has_label: bool,
     about: String,
 }
 
@@ -148,13 +153,12 @@ impl Scale {
 }
 
 /// Lays out the key's operations, `of_key`, and `faults` from `from_ns` to `to_ns` of a run that lasted `run_ns`.
-/// `answers` are the key's final reads, and `held` their values as text. `wrong` is the history index of the read to mark
-/// as wrong. The writes in `missing` are highlighted. Failed writes are omitted, and only the last `MARKS_MAX` others are
-/// drawn.
+/// `answers` are the key's final reads, and `held` their values as text. `wrong` has the indexes of the reads to mark
+/// as wrong. The writes in `missing` are highlighted. Failed writes are omitted.
 pub(super) fn draw(
     of_key: &[Operation<'_>],
     (answers, held): (&[Operation<'_>], &[ReplicaValue]),
-    wrong: Option<u64>,
+    wrong: &[u64],
     missing: &Missing,
     faults: &[&FaultEntry],
     (from_ns, to_ns, run_ns): (u64, u64, u64),
@@ -166,11 +170,14 @@ pub(super) fn draw(
         |op: &&Operation<'_>| op.start_ns() <= to_ns && op.end_ns().unwrap_or(run_ns) >= scale.from_ns;
     let mut written: Vec<&Operation<'_>> =
         of_key.iter().filter(|op| is_write(op) && op.outcome() != Outcome::Fail).filter(in_view).collect();
-    written.drain(..written.len().saturating_sub(MARKS_MAX));
+    let undrawn = written.len().saturating_sub(MARKS_MAX);
+    // The least important come first: they are dropped first, and the others are drawn over them.
+    written.index_sort_by_key(|op| (missing.is_proof(op.index), missing.is_lacked(op.index)));
+    written.drain(..undrawn);
     let mut nodes: Vec<&str> = answers.iter().map(node).collect();
     nodes.extend(written.iter().map(|op| node(op)));
-    let marked = of_key.iter().find(|op| Some(op.index) == wrong);
-    nodes.extend(marked.map(node));
+    let marked: Vec<_> = of_key.iter().filter(|op| wrong.contains(&op.index)).collect();
+    nodes.extend(marked.iter().map(|op| node(op)));
     nodes.sort_unstable();
     nodes.dedup();
     let (bands, rows) = bands(faults, scale, run_ns);
@@ -183,9 +190,19 @@ pub(super) fn draw(
     let asked = of_key.iter().filter(|op| op.invocation.f == REPLICA_READ && op.outcome() == Outcome::Ok);
     let reads: Vec<&Operation<'_>> = asked.filter(in_view).collect();
     let mut reads = if reads.is_empty() { answers.iter().collect() } else { reads };
-    // Draw the wrong read last, so that no other covers it.
-    reads.retain(|op| Some(op.index) != wrong);
-    reads.extend(marked);
+    // Draw the wrong reads last, so that no other covers them.
+    reads.retain(|op| !wrong.contains(&op.index));
+    reads.extend(&marked);
+    let read = |op: &Operation<'_>| Read {
+        x: scale.x(op.start_ns()),
+        y: y_of(op),
+        is_wrong: wrong.contains(&op.index),
+        has_label: marked
+            .iter()
+            .rfind(|other| node(other) == node(op))
+            .is_some_and(|last| last.index == op.index),
+        about: format!("{}: {} (index {})", seconds(op.start_ns()), label(op), op.invocation.index),
+    };
     let mut ticks = round_times(scale.from_ns, scale.to_ns, frame.ticks, |ns| scale.x(ns));
     ticks.retain(|tick| tick.at + TICK_LABEL <= frame.width);
     KeyPicture {
@@ -198,14 +215,8 @@ pub(super) fn draw(
         bottom,
         lanes: lanes(&nodes, answers, held, top, frame),
         marks: marks(&written, missing, scale, y_of),
-        reads: reads
-            .into_iter()
-            .map(|op| {
-                let about =
-                    format!("{}: {} (index {})", seconds(op.start_ns()), label(op), op.invocation.index);
-                Read { x: scale.x(op.start_ns()), y: y_of(op), is_wrong: Some(op.index) == wrong, about }
-            })
-            .collect(),
+        undrawn,
+        reads: reads.into_iter().map(read).collect(),
         ticks,
         bands,
     }
@@ -267,24 +278,26 @@ fn marks(
     scale: Scale,
     y_of: impl Fn(&Operation<'_>) -> f64,
 ) -> Vec<Mark> {
-    let mut free: Vec<(f64, f64)> = Vec::new();
+    // The lane and the extent of each label so far.
+    let mut labels: Vec<(&str, f64, f64)> = Vec::new();
     let mut marks = Vec::new();
-    for op in written {
-        let listed = missing.writes.iter().find(|write| write.index == op.invocation.index);
-        let role = match listed {
-            Some(write) if !write.missing.is_empty() => "missing",
-            Some(_) => "held",
-            None => "",
+    for op in written.iter().rev() {
+        let is_lacked = missing.is_lacked(op.index);
+        let role = match (is_lacked, missing.is_proof(op.index)) {
+            (true, _) => "missing",
+            (false, true) => "held",
+            (false, false) => "",
         };
         let (x, end) = (scale.x(op.start_ns()), scale.x(op.end_ns().unwrap_or(scale.to_ns)));
         let middle = y_of(op);
-        let height = if role.is_empty() { MARK } else { TALL };
+        let height = if is_lacked { TALL } else { MARK };
         let name = label(op);
         let right = x + name.chars().count() as f64 * LETTER + 8.0;
-        let taken = free.iter().any(|(y, until)| *y == middle && *until > x);
-        let has_label = !role.is_empty() && !taken && right < scale.frame.right;
+        let taken = labels.iter().any(|&(lane, from, until)| lane == node(op) && from < right && x < until);
+        let is_listed = missing.rows().any(|write| write.index == op.index);
+        let has_label = is_listed && !taken && right < scale.frame.right;
         if has_label {
-            free.push((middle, right));
+            labels.push((node(op), x, right));
         }
         // An indeterminate write may take effect at any time, but a bar to the end would hide the others.
         let width = if op.outcome() == Outcome::Ok { (end - x).max(2.5) } else { 6.0 };
@@ -304,6 +317,7 @@ fn marks(
             ),
         });
     }
+    marks.reverse();
     marks
 }
 
@@ -354,7 +368,7 @@ mod tests {
         let faults: Vec<_> = plan.faults.iter().collect();
         let span = (2_000_000_000, 10_000_000_000, 10_000_000_000);
         let held = [2, 1].map(|n| ReplicaValue { text: n.to_string(), differs: n == 1 });
-        let picture = draw(&operations, (answers, &held), None, &missing, &faults, span, WIDE);
+        let picture = draw(&operations, (answers, &held), &[], &missing, &faults, span, WIDE);
 
         let held: Vec<_> =
             picture.lanes.iter().map(|lane| (&*lane.node, &*lane.held, lane.differs)).collect();

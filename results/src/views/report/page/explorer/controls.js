@@ -5,7 +5,7 @@ import { elements, required, setText, targetOf } from "./dom.js";
 import { formatDuration, formatMoment } from "./format.js";
 import { enableGestures, plotFraction } from "./gestures.js";
 import { goTo, isCurrentView, reveal } from "./navigation.js";
-import { panRange, zoomRange } from "./range.js";
+import { padRange, panRange, zoomRange } from "./range.js";
 
 /** The command of each key. @type {Record<string, string>} */
 const SHORTCUTS = {
@@ -57,6 +57,13 @@ export function enableControls(explorer) {
       explorer.showFinding(finding, { from: Number(showFrom), to: Number(showTo) });
       // A crash or a slow recovery is on the tracks above the lanes.
       if (explorer.proof) showOperations(explorer); else goTo(required("#view-timeline", HTMLElement));
+    });
+  }
+  for (const button of elements("[data-show-key]")) {
+    button.hidden = false;
+    button.addEventListener("click", () => {
+      explorer.change({ view: null, filter: { key: button.dataset.showKey }, op: null });
+      showOperations(explorer);
     });
   }
   const redraw = () => explorer.redraw();
@@ -131,12 +138,20 @@ function enablePointer(explorer) {
   for (const surface of elements("#tracks, #explorer-lanes")) {
     enableGestures(surface, explorer, false, event => {
       describe(event);
+      const fault = faultRange(event);
+      if (fault) explorer.setRange(fault);
       if (targetOf(event, "#timeline")) explorer.change({ op: operations.index[pointedAt(event)] ?? null });
     });
     surface.addEventListener("pointermove", describe);
     surface.addEventListener("pointerleave", describe);
   }
   required("#timeline", HTMLElement).addEventListener("dblclick", event => explorer.zoomTo(pointedAt(event)));
+}
+
+/** A range around the fault, or the label of faults, that was clicked. Null for any other click. @param {Event} event */
+function faultRange(event) {
+  const bar = targetOf(event, ".fault, .bands > span");
+  return bar && padRange(Number(bar.dataset.from), Number(bar.dataset.to), 0.1);
 }
 
 /** From any view, a range that is chosen on the whole run opens the timeline. @param {import("./explorer.js").Explorer} explorer */
@@ -154,7 +169,7 @@ function enableOverview(explorer) {
   enableGestures(surface, viewport, true, event => {
     if (targetOf(event, "a")) return;
     const { from, to } = explorer.range, centre = plotFraction(surface, event.clientX) * explorer.runUs;
-    viewport.setRange({ from: centre - (to - from) / 2, to: centre + (to - from) / 2 });
+    viewport.setRange(faultRange(event) ?? { from: centre - (to - from) / 2, to: centre + (to - from) / 2 });
   });
   // A drag that begins on a finding's mark must select a range, not drag the link.
   surface.addEventListener("dragstart", event => event.preventDefault());

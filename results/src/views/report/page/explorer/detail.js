@@ -1,6 +1,6 @@
 // The panel about the selected operation.
 
-import { create, required } from "./dom.js";
+import { create, elements, required } from "./dom.js";
 import { OUTCOME_SIGNS, formatDuration, formatMoment } from "./format.js";
 
 /** @type {Record<string, string>} */
@@ -54,8 +54,22 @@ export function drawDetail(operations, index, tracks) {
   const keys = op.keys.slice(0, KEY_BUTTONS_MAX);
   const actions = create("p", "explorer-actions",
     ...keys.map(key => filterButton("key", key, keys.length > 1 ? `Only key ${key}` : "Only this key")),
-    op.client ? filterButton("client", op.client, "Only this client") : "", link(`#op-${op.index}`, "Link"));
-  panel.replaceChildren(create("h3", "", `Operation ${op.index}: ${op.label}`), actions, list);
+    op.client ? filterButton("client", op.client, "Only this client") : "", Object.assign(link("", "Link"), { id: "detail-link" }));
+  panel.replaceChildren(create("h3", "", `Operation ${op.index}: ${op.label}`), actions, list, ...exchangesOf(op.index));
+}
+
+/** Copies of an operation's requests and responses, from the first finding that has them. @param {number} index */
+function exchangesOf(index) {
+  const all = elements(`article.finding .exchange[data-op="${index}"]`), finding = all[0]?.closest("article");
+  if (!finding) {
+    const hasAny = document.querySelector(".exchange[data-op]") !== null;
+    return hasAny ? [create("p", "small", "Requests and responses are kept only for the operations of findings.")] : [];
+  }
+  return all.filter(exchange => finding.contains(exchange)).map((exchange, at) => {
+    const copy = /** @type {HTMLElement} */ (exchange.cloneNode(true));
+    copy.toggleAttribute("open", at === 0);
+    return copy;
+  });
 }
 
 /** @param {string} href @param {string} text */

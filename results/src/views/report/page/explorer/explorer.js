@@ -96,7 +96,7 @@ export class Explorer {
    */
   showFinding(finding, period) {
     const proof = proofOf(this.operations, finding);
-    if (proof) this.change({ view: proofRange(this.operations, proof), filter: { finding }, op: proof.wrong });
+    if (proof) this.change({ view: proofRange(this.operations, proof), filter: { finding }, op: proof.wrong[0] ?? null });
     else this.change({ view: padRange(period.from, period.to, 0.1), filter: {}, op: null });
   }
 
@@ -131,6 +131,7 @@ export class Explorer {
     const hasMoved = now.view !== before.view || now.filter !== before.filter || lanes !== before.lanes;
     if (hasMoved) this.#drawCounts(this.lanes.layOut(matches, range, lanes, this.proof));
     if (op !== before.op) drawDetail(this.operations, op, this.#tracks);
+    document.getElementById("detail-link")?.setAttribute("href", formatState(this.state));
     if (hasMoved || op !== before.op) {
       const { start, end } = this.operations;
       const follows = selected >= 0 && (op !== before.op || (start[selected] <= range.to && end[selected] >= range.from));

@@ -4,14 +4,19 @@ import { elements, required, setText, targetOf } from "./dom.js";
 import { formatCount } from "./format.js";
 import { isCurrentView } from "./navigation.js";
 
+/**
+ * What a search looks for, or in. A fault is its kind and one of its targets: `partition n2`. All is in lower case.
+ * @typedef {{faults: string[], text: string}} Searched
+ */
+
 export function enableFindingList() {
   const links = elements(".finding-list a");
   if (links.length < 2) return;
   const search = required("#finding-search", HTMLInputElement);
   search.hidden = false;
-  /** @type {string[]|undefined} */
-  let texts;
-  search.addEventListener("input", () => filterFindings(links, texts ??= links.map(searchedText), search.value));
+  /** @type {Searched[]|undefined} */
+  let searched;
+  search.addEventListener("input", () => filterFindings(links, searched ??= links.map(searchedPart), searchTerms(search)));
   document.addEventListener("keydown", event => {
     if (!isCurrentView("findings") || event.ctrlKey || event.metaKey || event.altKey || event.isComposing) return;
     const isTyping = targetOf(event, "input") !== null;
@@ -27,28 +32,41 @@ export function enableFindingList() {
   });
 }
 
-/** The heading and explanation of a link's finding, in lower case. @param {HTMLElement} link */
-function searchedText(link) {
+/** The faults, heading and explanation of a link's finding. @param {HTMLElement} link @returns {Searched} */
+function searchedPart(link) {
   const finding = document.getElementById(link.getAttribute("href")?.slice(1) ?? "");
   const parts = [...finding?.children ?? []].filter(part => part.matches("h3, .explanation, .reasons"));
-  return [link, ...parts].map(part => part.textContent).join(" ").toLowerCase();
+  return { faults: finding?.dataset.faults?.split("|") ?? [], text: [link, ...parts].map(part => part.textContent).join(" ").toLowerCase() };
 }
 
-/** Keeps the findings whose texts have all the words. @param {HTMLElement[]} links @param {string[]} texts @param {string} query */
-function filterFindings(links, texts, query) {
-  const words = query.toLowerCase().split(/\s+/).filter(word => word);
+/** Splits a query into faults and other words. @param {HTMLInputElement} search @returns {Searched} */
+function searchTerms(search) {
+  const known = search.dataset.faults?.split("|") ?? [], words = search.value.toLowerCase().split(/\s+/).filter(word => word);
+  const [kinds, targets] = [0, 1].map(part => known.map(fault => fault.split(" ")[part]));
+  const faults = [], others = [];
+  for (let at = 0; at < words.length; at++) {
+    if (kinds.includes(words[at]) && targets.includes(words[at + 1])) faults.push(`${words[at]} ${words[++at]}`);
+    else others.push(words[at]);
+  }
+  return { faults, text: others.join(" ") };
+}
+
+/** Keeps the findings that have all the faults and words. @param {HTMLElement[]} links @param {Searched[]} searched @param {Searched} query */
+function filterFindings(links, searched, query) {
+  const words = query.text.split(" "), isSearching = query.text !== "" || query.faults.length > 0;
   let count = 0;
   links.forEach((link, at) => {
-    const isMatch = words.every(word => texts[at].includes(word));
+    const { faults, text } = searched[at];
+    const isMatch = query.faults.every(fault => faults.includes(fault)) && words.every(word => text.includes(word));
     link.parentElement?.toggleAttribute("hidden", !isMatch);
     count += Number(isMatch);
   });
-  required(".finding-list", HTMLElement).classList.toggle("searching", words.length > 0);
+  required(".finding-list", HTMLElement).classList.toggle("searching", isSearching);
   for (const kind of elements(".kind")) kind.hidden = !kind.querySelector("li:not([hidden])");
   for (const fold of document.querySelectorAll(".kind details")) {
-    fold.toggleAttribute("open", words.length > 0 || fold.querySelector("[aria-current]") !== null);
+    fold.toggleAttribute("open", isSearching || fold.querySelector("[aria-current]") !== null);
   }
-  setText(required("#finding-matches", HTMLElement), words.length ? `${formatCount(count)} of ${formatCount(links.length)} match` : "");
+  setText(required("#finding-matches", HTMLElement), isSearching ? `${formatCount(count)} of ${formatCount(links.length)} match` : "");
 }
 
 export function enableCopyButtons() {

@@ -216,7 +216,7 @@ export class Lanes {
   /** Above the start of the bar, or as near to it as fits. @param {number} p @param {number} row */
   #drawCaption(p, row) {
     const pen = this.#pen;
-    const isWrong = this.#operations.index[p] === this.#captioned?.wrong;
+    const isWrong = this.#captioned?.wrong.includes(this.#operations.index[p]);
     const sign = isWrong ? "✗ " : "";
     const text = sign + this.#fittedLabel(p, Math.floor(this.#width / LETTER_WIDTH) - sign.length);
     const x = Math.min(this.#x(this.#operations.start[p]), this.#width - pen.measureText(text).width);

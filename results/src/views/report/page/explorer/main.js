@@ -6,7 +6,7 @@ import { enableControls, showOperations } from "./controls.js";
 import { elements, required, targetOf } from "./dom.js";
 import { Explorer } from "./explorer.js";
 import { enableCopyButtons, enableFindingList } from "./findings.js";
-import { goTo, isCurrentView, rememberScrollPositions, revealTarget } from "./navigation.js";
+import { goTo, isCurrentView, rememberFinding, rememberScrollPositions, revealTarget } from "./navigation.js";
 
 /** Shows what the fragment names: an operation, an element such as a finding, or a state. @param {Explorer} explorer */
 function followAddress(explorer) {
@@ -45,6 +45,7 @@ async function startExplorer() {
   });
   followAddress(explorer);
   if (explorer.state.op !== null) showOperations(explorer);
+  rememberFinding(explorer.proof?.finding);
   explorer.draw();
 }
 

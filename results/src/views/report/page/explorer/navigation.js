@@ -76,13 +76,30 @@ export function revealTarget() {
 /** Keeps the scroll position at a click on a link, for Back. The browser would restore it before its view is shown again. */
 export function rememberScrollPositions() {
   document.addEventListener("click", event => {
-    const link = targetOf(event, "a[href^='#'], [data-show-from]");
+    const link = targetOf(event, "a[href^='#'], [data-show-from], [data-show-key]");
     try {
       if (link) history.replaceState(link.getAttribute("href") === location.hash ? null : { scrollY }, "");
     } catch {
       // A sandboxed frame may refuse.
     }
   }, { capture: true });
+}
+
+/**
+ * Keeps the finding to which the tab "Findings" leads through a reload. The address names it only in that view.
+ * @param {string|undefined} shown The number of the finding whose counterexample is on the timeline.
+ */
+export function rememberFinding(shown) {
+  const tab = document.querySelector("[data-view=view-findings]"), key = `finding of ${location.pathname}`;
+  if (!tab) return;
+  let id = shown && `finding-${shown}`;
+  try {
+    id ||= sessionStorage.getItem(key) ?? "";
+    window.addEventListener("pagehide", () => sessionStorage.setItem(key, tab.getAttribute("href")?.slice(1) ?? ""));
+  } catch {
+    // A sandboxed frame may refuse.
+  }
+  if (id && !isCurrentView("findings") && document.getElementById(id)) tab.setAttribute("href", `#${id}`);
 }
 
 /** @param {string} name */

@@ -7,7 +7,7 @@ import { padRange } from "./range.js";
  * @typedef {object} Proof
  * @property {string} finding Its number.
  * @property {Set<number>} positions
- * @property {number|null} wrong The history index of the wrong response.
+ * @property {number[]} wrong The history indexes of the wrong responses. The finding's text is about the first.
  */
 
 /**
@@ -17,9 +17,8 @@ import { padRange } from "./range.js";
 export function proofOf(operations, finding) {
   const button = document.getElementById(`finding-${finding}`)?.querySelector("[data-proof]");
   if (!finding || !(button instanceof HTMLElement)) return null;
-  const wrong = button.dataset.wrong ? Number(button.dataset.wrong) : null;
-  const indexes = new Set(button.dataset.proof?.match(/\d+/g)?.map(Number));
-  if (wrong !== null) indexes.add(wrong);
+  const [proof, wrong] = [button.dataset.proof, button.dataset.wrong].map(list => list?.match(/\d+/g)?.map(Number) ?? []);
+  const indexes = new Set(proof);
   const cited = [...operations.findings.keys()];
   const positions = new Set(cited.filter(p => indexes.has(operations.index[p])));
   return positions.size ? { finding, positions, wrong } : null;
