@@ -99,6 +99,7 @@ fn interruption_figure(contents: &Contents<'_>, load_ns: u64, interruptions: &[R
         contents.test.as_ref().filter(|test| test.chosen.is_some() || !test.other_workloads.is_empty());
     let whose = shared.map(|test| format!(" for {}", test.workload)).unwrap_or_default();
     let periods = match lengths.clone().max() {
+        Some(only) if interruptions.len() == 1 => format!("1 interruption of {}", seconds(only)),
         Some(longest) => {
             format!("{}, the longest {}", counted(interruptions.len(), "interruption"), seconds(longest))
         }
