@@ -48,7 +48,8 @@ test("a violation opens on its first finding, beside the list and below the faul
   assert.ok(list.x + list.width <= finding.x && finding.y < 450);
   await page.click(".finding-list [href='#finding-3']");
   await showsOnly(page, "view-findings finding-3");
-  await page.locator("#finding-3 .command").scrollIntoViewIfNeeded();
+  // Playwright scrolls further in Firefox, until the footer pushes the list up.
+  await page.locator("#finding-3 .command").evaluate(command => command.scrollIntoView({ block: "end" }));
   for (const part of [".finding-list", "#overview >> text=partition n1", "#selected-period"]) assert.ok(await isOnScreen(page, part), part);
   for (const [key, number] of [["n", 4], ["p", 3]]) {
     await page.keyboard.press(key);
