@@ -16,7 +16,7 @@ pub(crate) fn of(kind: &str) -> &'static str {
 
 /// The definition of the anomaly `kind`, up to its first colon or semicolon. Empty for an unknown name.
 pub(crate) fn title(kind: &str) -> &'static str {
-    of(kind).split([':', ';']).next().unwrap_or_default()
+    anomaly::find(kind).map_or("", |kind| kind.title())
 }
 
 /// A sentence that states the rule which the findings of `check` violate. `promise` is the name of the run's consistency model.
