@@ -435,6 +435,7 @@ mod tests {
             &Anomaly::claim("nonlinearizable", &[0, 1, 3]),
             &Facts::Unstated,
             &Details::default(),
+            &[],
             10_000_000_000,
         );
         let bar = |i: usize| (picture.bars[i].x, picture.bars[i].x + picture.bars[i].width);
