@@ -17,12 +17,13 @@ pub(crate) mod bounds;
 mod culprits;
 pub(crate) mod lag;
 pub(crate) mod naming;
+mod past;
 
 use std::cell::Cell;
-use std::collections::BTreeMap;
 
 use bounds::{Floor, Shortfall, Span, Sweep, by_end, observations};
 use culprits::{Culprits, Gap, Increments, fitting_faults};
+use past::PossibleSums;
 use rustc_hash::{FxHashMap, FxHashSet};
 use serde_json::Value;
 
@@ -65,46 +66,6 @@ fn jobs(operations: &[Operation<'_>]) -> Vec<Job<CounterOp>> {
     operations.iter().map(job).collect()
 }
 
-/// The sums that the counter can have had, as disjoint ranges. Maps the least sum of each range to its greatest sum and
-/// the first moment at which the counter can have been in it.
-struct PossibleSums(BTreeMap<i128, (i128, Moment)>);
-
-impl PossibleSums {
-    fn new(jobs: &[Job<CounterOp>], floors: &[Floor; 2]) -> Self {
-        let mut ranges = BTreeMap::from([(0, (0, Moment::START))]);
-        for job in jobs {
-            let CounterOp::Add { delta, .. } = job.op else { continue };
-            let now = Span { job: 0, call: job.call, ret: job.call.next(), value: 0, delta: 0 };
-            let (mut low, mut high) = (floors[0].of(&now), floors[1].of(&now));
-            // An increment that overlaps no other adds just one new sum, not a range.
-            if high - low == delta.abs() {
-                low = if delta > 0 { high } else { low };
-                high = low;
-            }
-            while low <= high {
-                match ranges.range(..=low).next_back() {
-                    Some((_, &(to, _))) if to >= low => low = to + 1,
-                    _ => {
-                        let to = ranges.range(low..=high).next().map_or(high, |(from, _)| from - 1);
-                        ranges.insert(low, (to, job.call));
-                    }
-                }
-                // If many known ranges lie ahead, skip to the last of them instead of filling every gap.
-                let last = ranges.range(..=high).next_back().map_or(low, |(&from, _)| from);
-                if ranges.range(low..last.max(low)).nth(MOST_RANGES).is_some() {
-                    low = last;
-                }
-            }
-        }
-        Self(ranges)
-    }
-
-    fn had(&self, seen: &Span) -> bool {
-        let range = self.0.range(..=seen.value).next_back();
-        range.is_some_and(|(_, &(to, since))| seen.value <= to && since < seen.ret)
-    }
-}
-
 /// A read of a sum that the counter can have had by then.
 struct EarlierSum {
     /// The read's position.
@@ -135,10 +96,6 @@ fn earlier_sums(operations: &[Operation<'_>]) -> Option<Vec<EarlierSum>> {
     }
     Some(reads)
 }
-
-/// The most recorded ranges of sums that [`PossibleSums`] steps through to fill the gaps between them. If more lie ahead, it
-/// skips to the last.
-const MOST_RANGES: usize = 8;
 
 /// For each index into the observations, the extremes of the *excess* (how far a sum lies inside one bound, negative if
 /// outside) among the responses from that index on. A last entry stands for no responses.
