@@ -10,10 +10,11 @@ use std::path::{Path, PathBuf};
 use anyhow::bail;
 use growler_results::text::redaction::known::{SecretSet, masked_command, masked_name};
 use growler_results::text::redaction::names::holds_secret;
-use growler_results::text::secrets::{REDACTED, values};
+use growler_results::text::secrets::REDACTED;
 use growler_results::{RunFolder, TestFile};
 use serde_json::{Map, Value, json};
 
+use super::literal_secrets::{is_literal, literal_secrets};
 use super::{ClusterFile, Vars};
 use crate::spec::origin::Origin;
 use crate::spec::secrets::stored_var;
@@ -46,7 +47,8 @@ impl ClusterFile {
         let text = std::fs::read_to_string(copy).unwrap_or_default();
         let mut kept: Map<String, Value> = toml::from_str(&text).unwrap_or_default();
         kept.remove("vars");
-        kept != self.redacted_document()
+        // What was redacted depends on the environment, and such a copy cannot be used instead.
+        !json!(kept).to_string().contains(REDACTED) && kept != self.redacted_document()
     }
 
     /// Where its original belongs, if this is a run's copy.
@@ -88,7 +90,9 @@ pub(super) fn home(path: &Path, text: &str, document: &Value, vars: &Vars) -> an
 fn redacted(name: &str, value: &Value) -> Value {
     match value {
         // A template is not registered as a secret, although a part of it may be one.
-        Value::String(text) if is_partly_template(text) && holds_secret(name, text) => json!(REDACTED),
+        Value::String(text) if text.contains("{{") && is_literal(text) && holds_secret(name, text) => {
+            json!(REDACTED)
+        }
         Value::String(text) => json!(redacted_text(text)),
         Value::Array(items) => items.iter().map(|item| redacted(name, item)).collect(),
         Value::Object(members) => {
@@ -98,17 +102,11 @@ fn redacted(name: &str, value: &Value) -> Value {
     }
 }
 
-fn is_partly_template(text: &str) -> bool {
-    text.contains("{{") && !text.starts_with(['{', '/', '.'])
-}
-
 /// Unlike a stored option, a command keeps the rest of its URLs, and shows each place from which something was removed.
 fn redacted_text(text: &str) -> String {
     let mut text = masked_command(text).into_owned();
-    for range in values(&text).into_iter().rev() {
-        if text.get(range.clone()).is_some_and(is_partly_template) {
-            text.replace_range(range, REDACTED);
-        }
+    for range in literal_secrets(&text).into_iter().rev() {
+        text.replace_range(range, REDACTED);
     }
 
     let mut tokens = SecretSet::default();
