@@ -65,7 +65,7 @@ impl Origin {
         // The working directory may be unrecorded or gone, but runs are usually stored below it.
         let relative =
             self.then.as_ref().and_then(|then| recorded.strip_prefix(then).ok()).unwrap_or(recorded);
-        let guesses = std::iter::once(&*self.here).chain(self.run.ancestors());
+        let guesses = std::iter::once(&*self.here).chain(self.run.ancestors().skip(1));
         moved.into_iter().chain(absolute).chain(guesses.map(|directory| directory.join(relative))).collect()
     }
 

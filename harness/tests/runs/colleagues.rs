@@ -76,6 +76,8 @@ fn a_replay_uses_this_checkout_and_else_the_copy_and_both_need_consent() {
     }
     let said = colleague.replay(254, &run, "");
     assert!(said.contains("cluster.toml; add --allow-commands"), "{said}");
+    let given = format!(" -- --cluster {}", run.join("cluster.toml").display());
+    assert!(colleague.replay(254, &run, &given).contains("add --allow-commands"));
     assert_eq!(colleague.take_ran(), None);
     let said = colleague.replay(4, &run, " --allow-commands");
     assert!(!said.contains("differs"), "{said}");
@@ -116,9 +118,9 @@ fn the_copy_has_no_secret_and_a_replay_says_which_it_needs() {
     let author = Checkout::new();
     let in_vars = "ready = 'login --password {{ vars.login }}' # --password Hush1
                    [vars]\npassword = 'Hush2'\nlogin = 'Hush3'";
-    let in_commands = r#"env = { DB_PASS = "H\u0075sh5", API_TOKEN = "Hush6{{ index }}" }
+    let in_commands = r#"env = { DB_PASS = "H\u0075sh5", API_TOKEN = "Hush6{{ index }}", PW = "{{ node }}-Hush" }
 ready = """login --password Hu\
-  sh7 --token Hush8{{ index }} db://me:Hush9@h http://Hush0123456789abcdef@h/?sig=Hush9876543210abcdef""""#;
+  sh7 --token Hush8{{ index }} db://me:Hush9@h requirepass HushA http://Hush0123456789abcdef@h/?sig=Hush9876543210abcdef""""#;
     for (more, given, error) in
         [(in_vars, " --var login=Hush4", "--var login=VALUE"), (in_commands, "", "`nodes` held a secret")]
     {

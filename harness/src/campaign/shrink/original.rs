@@ -170,12 +170,18 @@ impl Original {
         check_secrets(&arguments, &test).usage()?;
         locate_files(&mut arguments, &test, &folder);
         check_commands(&arguments, source.allow_commands).usage()?;
+        let given_cluster = overrides.get("cluster").map(PathBuf::from);
+        if given_cluster.as_ref().is_some_and(|file| is_inside(file, &folder)) {
+            check_commands(&overrides, source.allow_commands).usage()?;
+        }
         arguments.extend(overrides);
         if source.allow_remote && (arguments.has("endpoint") || arguments.has("cluster")) {
             arguments.enable("allow-remote");
         }
         let spec = TestSpec::of(&arguments.options().usage()?)?;
-        note_changed_cluster(&spec, &folder);
+        if given_cluster.is_none() {
+            note_changed_cluster(&spec, &folder);
+        }
         if arguments.has("allow-remote") {
             say("note: every run may cost money, and the caps apply to each run separately");
         }
@@ -365,6 +371,11 @@ fn locate_files(arguments: &mut Arguments, test: &TestFile, run: &RunFolder) {
 fn cluster_copy(run: &RunFolder) -> Option<PathBuf> {
     let path = std::path::absolute(run.cluster_toml()).ok()?;
     path.symlink_metadata().is_ok_and(|found| found.is_file()).then_some(path)
+}
+
+/// Whether the file came with the run, and so may come from anybody.
+fn is_inside(file: &Path, run: &RunFolder) -> bool {
+    file.canonicalize().is_ok_and(|file| run.path().canonicalize().is_ok_and(|run| file.starts_with(run)))
 }
 
 /// Says so if the cluster file that was found is not the one that the run had.
