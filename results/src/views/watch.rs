@@ -72,6 +72,16 @@ impl Checked {
     pub fn without_results(verdict: Verdict, why: &str) -> Self {
         Self { verdict, findings: Vec::new(), reason: Some(shortened(why)), notes: Vec::new() }
     }
+
+    /// Counts the window as a violation, which the monitor saw while it ran.
+    pub fn count_live_violation(&mut self) {
+        self.verdict = Verdict::Violation;
+        if self.findings.is_empty() {
+            let why = self.reason.take().map(|why| format!(": {why}")).unwrap_or_default();
+            self.reason =
+                Some(format!("an alarm reported a violation, which the check could not repeat{why}"));
+        }
+    }
 }
 
 fn shortened(text: &str) -> String {

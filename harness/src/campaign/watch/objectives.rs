@@ -104,6 +104,11 @@ impl Objectives {
         is_violation
     }
 
+    /// Whether an objective has been missed, and that is not allowed.
+    pub(super) fn is_violated(&self) -> bool {
+        !self.is_allowed && self.all.iter().any(|one| one.was_missed)
+    }
+
     /// Prints how each objective ends, and returns what that adds to the verdict of the watch.
     pub(super) fn finish(&self) -> Verdict {
         let mut verdict = Verdict::Pass;
@@ -121,13 +126,11 @@ impl Objectives {
                 n => format!(" (windows beyond the limit that were not counted as a miss: {n})"),
             };
             say(&format!("objective {objective}: {}{earlier}{advice}{left_out}", status.name()));
-            if *was_missed && !self.is_allowed {
-                verdict = Verdict::Violation;
-            } else if status == Status::Undecided {
-                verdict = verdict.combine(Verdict::Vacuous);
+            if status == Status::Undecided {
+                verdict = Verdict::Vacuous;
             }
         }
-        verdict
+        if self.is_violated() { Verdict::Violation } else { verdict }
     }
 }
 

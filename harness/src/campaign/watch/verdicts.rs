@@ -87,7 +87,7 @@ impl Verdicts {
             let verdict = checked.verdict;
             self.reporter.metrics.window(verdict);
             self.counts.iter_mut().for_each(|(counted, count)| *count += u64::from(*counted == verdict));
-            let so_far = self.verdict();
+            let so_far = if self.objectives.is_violated() { Verdict::Violation } else { self.verdict() };
             self.reporter.page.record(|timeline, now| timeline.add_checked(number, checked, so_far, now));
             if self.fail_fast && verdict == Verdict::Violation {
                 self.interrupt.halt(format!("window {number} had a violation (--fail-fast)"));
@@ -155,7 +155,7 @@ impl Verdicts {
         self.retention.add(number, &folder, kept_as, |old| self.reporter.page.has_mark_or_outage(old));
         // The monitor's finding stands if the check could not repeat it.
         if had_alarm && (lacks_files || !is_checked) {
-            checked.verdict = Verdict::Violation;
+            checked.count_live_violation();
         }
         checked
     }
