@@ -19,7 +19,7 @@ use std::collections::BTreeMap;
 
 pub use elements::{asked, returned};
 pub use finding_in_history::{Setting, may_affect, precedes};
-pub use replicas::is_write;
+pub use replicas::{ReplicaState, is_write};
 pub use series::{Observation, Series};
 
 use crate::anomaly::DIVERGED;

@@ -113,7 +113,7 @@ impl<'a> Situation<'a> {
         let within = (from.min(end_ns), to.min(end_ns));
         let mut leadership = Leadership::during(&contents.leaders, &partitions, within);
         leadership.retain(|one| !is_shared(contents, one.partition));
-        let wrong = details.wrong.and_then(|index| contents.operation(index));
+        let wrong = moment::first_wrong(contents, &finding.facts, &details);
         let new_tenure = wrong.and_then(|wrong| new_tenure(&contents.leaders, &leadership, wrong));
         let knows_all_faults = contents.knows_all_faults();
         let crashes = match &occurrence {

@@ -34,6 +34,8 @@ pub(crate) struct Moment<'c> {
     to_ns: u64,
     /// The first of its nearest faults.
     fault: Option<&'c FaultEntry>,
+    /// Whether `fault` is only the first of several that began within the moment, any of which may be the cause.
+    is_fault_uncertain: bool,
 }
 
 /// A period with findings, in nanoseconds since the run began.
@@ -48,7 +50,8 @@ pub(crate) struct Incident<'m> {
 impl Incident<'_> {
     /// The faults in which its findings begin, in the order of time.
     pub(crate) fn faults(&self) -> Vec<&FaultEntry> {
-        let mut faults: Vec<_> = self.moments.iter().filter_map(|moment| moment.fault).collect();
+        let certain = self.moments.iter().filter(|moment| !moment.is_fault_uncertain);
+        let mut faults: Vec<_> = certain.filter_map(|moment| moment.fault).collect();
         faults.index_sort_by_key(|fault| start_ns(fault));
         faults.dedup_by(|one, other| std::ptr::eq(*one, *other));
         faults
@@ -82,8 +85,10 @@ pub(crate) fn moments<'c>(contents: &'c Contents<'c>) -> Vec<Moment<'c>> {
         let situation = Situation::of(contents, finding, number <= DETAILED_MAX);
         let Some(situation) = situation.filter(|one| one.is_dated_closely(&finding.facts)) else { continue };
         let (from_ns, to_ns) = situation.span;
-        let fault = nearest_faults(&situation).into_iter().min_by_key(|fault| start_ns(fault));
-        moments.push(Moment { number, name: finding.name(), from_ns, to_ns, fault });
+        let nearest = nearest_faults(&situation);
+        let fault = nearest.iter().copied().min_by_key(|fault| start_ns(fault));
+        let is_fault_uncertain = nearest.len() > 1 && fault.is_some_and(|fault| start_ns(fault) > from_ns);
+        moments.push(Moment { number, name: finding.name(), from_ns, to_ns, fault, is_fault_uncertain });
     }
     moments
 }
@@ -143,7 +148,14 @@ mod tests {
         let tenth = GAP_NS / 10;
         let moments =
             [(0, 90, 91), (1, 10, 50), (2, 20, 21), (3, 55, 56), (4, 70, 70)].map(|(number, from, to)| {
-                Moment { number, name: "stale-read", from_ns: from * tenth, to_ns: to * tenth, fault: None }
+                Moment {
+                    number,
+                    name: "stale-read",
+                    from_ns: from * tenth,
+                    to_ns: to * tenth,
+                    fault: None,
+                    is_fault_uncertain: false,
+                }
             });
         let incidents = merged(moments.iter());
 

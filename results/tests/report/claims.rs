@@ -227,7 +227,7 @@ fn a_page_links_to_the_page_that_lists_it() {
     assert_eq!(link(&companion).unwrap(), "../../index.html\">↑ Whole run");
 
     let row = support::run(&out.path().join("audit/runs"), 12, false);
-    let suite = SuiteFile { command: vec!["audit".to_owned()], ..SuiteFile::default() };
+    let suite = SuiteFile { command: vec!["-v".to_owned(), "audit".to_owned()], ..SuiteFile::default() };
     fs::write(out.path().join("audit/suite.json"), suite.to_json().unwrap()).unwrap();
     assert_eq!(link(&row).unwrap(), "../../../index.html\">↑ Audit");
 }

@@ -80,13 +80,24 @@ fn load(attempts: &[Attempt]) -> (Vec<(u64, u64, bool)>, Vec<Event>) {
 fn interruptions(requests: &[(u64, u64, bool)], pause: &std::ops::Range<u64>) -> Vec<(u64, u64)> {
     let mut found = Vec::new();
     let mut since: Option<u64> = None;
-    for now in 2_000..=26_000_u64 {
-        let is_served = requests.iter().any(|&(_, to, is_served)| is_served && to == now);
-        if is_served || pause.contains(&now) || now == 26_000 {
-            found.extend(since.take().map(|since| (since, now)).filter(|(since, _)| now - since >= 500));
-        }
-        if !pause.contains(&now) && requests.iter().any(|&(from, to, _)| (from..to).contains(&now)) {
+    let is_break = |now: &u64| {
+        [2_000, 26_000].contains(now)
+            || pause.contains(now)
+            || *now == pause.end
+            || requests.iter().any(|&(_, to, is_served)| is_served && to == *now)
+    };
+    let breaks = Vec::from_iter((2_000..=26_000).filter(is_break));
+    for now in 2_000..26_000_u64 {
+        let at = breaks.partition_point(|&time| time <= now);
+        let (before, after) = (breaks[at - 1], breaks[at]);
+        let waits = |&(from, to, _): &(u64, u64, bool)| {
+            (from..to).contains(&now) && (from >= before || to <= after || after == 26_000)
+        };
+        if !pause.contains(&now) && requests.iter().any(waits) {
             since = since.or(Some(now));
+        }
+        if now + 1 == after {
+            found.extend(since.take().map(|since| (since, after)).filter(|(since, _)| after - since >= 500));
         }
     }
     found

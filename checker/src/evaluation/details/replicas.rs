@@ -50,7 +50,7 @@ pub(super) fn compare(case: FindingInHistory<'_, '_>) -> Option<Replicas> {
     let may_forget = possible.iter().any(|op| op.f() == "write" && op.invocation.value.is_null());
     let removed: HashSet<&Value> =
         possible.iter().filter(|op| op.f() == "remove").map(|op| op.argument()).collect();
-    let replicas: Vec<_> = reads.iter().map(Replica::of).collect();
+    let replicas: Vec<_> = reads.iter().map(ReplicaState::of).collect();
 
     let lost = match case.facts {
         Facts::Eventual(EventualFacts::LostWrite { write, .. }) => write.op.index(),
@@ -132,20 +132,24 @@ fn final_reads<'h>(case: FindingInHistory<'_, 'h>) -> Option<(Vec<Operation<'h>>
 }
 
 /// One replica's state, as a successful final read returned it.
-struct Replica<'h> {
+#[derive(Debug)]
+pub struct ReplicaState<'h> {
     response: &'h Event,
     elements: Option<HashSet<&'h Value>>,
 }
 
-impl<'h> Replica<'h> {
-    fn of(read: &Operation<'h>) -> Option<Self> {
+impl<'h> ReplicaState<'h> {
+    /// `None` unless the read succeeded.
+    #[must_use]
+    pub fn of(read: &Operation<'h>) -> Option<Self> {
         let response = read.completion.filter(|_| read.outcome() == Outcome::Ok)?;
         Some(Self { response, elements: returned(read).map(|elements| elements.iter().collect()) })
     }
 
     /// Whether this replica has a write. `None` if the responses do not show that. `removed` has the elements that may
     /// have been removed.
-    fn status(&self, write: &Operation<'_>, removed: &HashSet<&Value>) -> Option<WriteStatus> {
+    #[must_use]
+    pub fn status(&self, write: &Operation<'_>, removed: &HashSet<&Value>) -> Option<WriteStatus> {
         match (&write.completion?.extra().version, &self.response.extra().version) {
             (Some(Version::Text(dot)), _) => by_clock(dot, self.response),
             (Some(Version::Number(wrote)), Some(Version::Number(held))) => Some(match wrote.cmp(held) {

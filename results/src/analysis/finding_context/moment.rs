@@ -62,7 +62,11 @@ pub(crate) fn missed_write<'h>(contents: &Contents<'h>, facts: &Facts) -> Option
 
 /// The operation with the finding's wrong response. A rollback of a register takes two responses to prove, and the one that was
 /// invoked first is returned.
-fn first_wrong<'h>(contents: &Contents<'h>, facts: &Facts, details: &Details) -> Option<&'h Operation<'h>> {
+pub(super) fn first_wrong<'h>(
+    contents: &Contents<'h>,
+    facts: &Facts,
+    details: &Details,
+) -> Option<&'h Operation<'h>> {
     let again = match facts {
         Facts::Register(RegisterFacts::RolledBack { again, .. }) => again.index(),
         _ => None,

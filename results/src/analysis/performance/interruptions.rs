@@ -1,7 +1,8 @@
 //! The time without service: the periods of a load in which clients sent requests, and none was served.
 //!
 //! An *interruption* ends with the next served response, or with the load. It begins with the last served response or, if
-//! no request was in flight then, with the next request. So neither idle clients nor the pauses of checkpoints count.
+//! no request was in flight then, with the next request. So neither idle clients nor the pauses of checkpoints count. Nor
+//! does a request that hangs while others are served before and after it: it says nothing about the time between them.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -19,7 +20,10 @@ pub(super) fn interruptions(load: &Load<'_>) -> Vec<Range<u64>> {
         let first = gaps.partition_point(|gap| gap.end <= request.sent_ns);
         let met = gaps[first..].iter().take_while(|gap| gap.start < request.end_ns);
         for (gap, start) in met.zip(&mut starts[first..]) {
-            *start = request.sent_ns.clamp(gap.start, *start);
+            let is_overtaken = request.sent_ns < gap.start && gap.end < request.end_ns.min(load.period.end);
+            if !is_overtaken {
+                *start = request.sent_ns.clamp(gap.start, *start);
+            }
         }
     }
     let tried = starts.into_iter().zip(&gaps).map(|(start, gap)| start..gap.end);

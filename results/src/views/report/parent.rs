@@ -32,7 +32,8 @@ fn label(child: &Path, directory: &Path) -> Option<&'static str> {
         Some(Kind::Run) if child.ends_with(WORKLOADS) => Some("Whole run"),
         Some(Kind::Suite | Kind::Audit) if child.ends_with("runs") => {
             let suite: SuiteFile = read_json(&directory.join("suite.json")).ok()??;
-            Some(if suite.command.first().is_some_and(|name| name == "audit") { "Audit" } else { "Suite" })
+            let command = suite.command.iter().find(|word| !word.starts_with('-'));
+            Some(if command.is_some_and(|name| name == "audit") { "Audit" } else { "Suite" })
         }
         _ => is_runs_index(&directory.join("index.html")).then_some("All runs"),
     }

@@ -64,7 +64,9 @@ pub(super) fn markers(
 /// Markers for at most `OPERATIONS_MAX` operations. Those that prove the anomaly take priority over context, then those
 /// nearest to either end of `steps`. A slow operation gets a second marker at its completion.
 fn operations(steps: &[Step<'_>]) -> Vec<Marker> {
-    let mut ranked: Vec<_> = steps.iter().enumerate().collect();
+    // A carried write happened in an earlier window, so it has no place on this axis.
+    let mut ranked: Vec<_> =
+        steps.iter().enumerate().filter(|(_, step)| step.op.carried().is_none()).collect();
     ranked.index_sort_by_key(|(at, step)| (!step.proof, (*at).min(steps.len() - 1 - at)));
     ranked.truncate(OPERATIONS_MAX);
     ranked.index_sort_by_key(|(at, _)| *at);

@@ -98,6 +98,8 @@ pub(super) fn missing(
     let (first, rest): (Vec<_>, Vec<_>) = all
         .iter()
         .partition(|write| is_proof(write.op) || compared.writes.iter().any(|listed| listed.op == write.op));
+    // The page of a long history has only some of the key's operations, but the finding counted them all.
+    let more = rest.len().max((compared.writes.len() + compared.omitted).saturating_sub(first.len()));
     let lacked = all.iter().filter(|write| write.statuses.contains(&Some(WriteStatus::Absent)));
     let writes: Vec<Write> = first.into_iter().filter_map(row).collect();
     let folded: Vec<Write> = rest.iter().copied().take(FOLDED_MAX).filter_map(row).collect();
@@ -109,7 +111,7 @@ pub(super) fn missing(
         forgetful: compared.may_forget && !writes.is_empty(),
         lacked: lacked.map(|write| write.op).collect(),
         first_ns: all.iter().filter_map(|write| find(write.op)).map(|op| op.start_ns()).min(),
-        more: rest.len(),
+        more,
         writes,
         folded,
     }

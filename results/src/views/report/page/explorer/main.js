@@ -59,9 +59,16 @@ function reportFailure(error) {
   return "failed";
 }
 
+/** The link `latest` lies one directory above its run's, and a browser does not resolve it. */
+function correctParentLink() {
+  if (!/\/latest\/[^/]*$/.test(location.pathname)) return;
+  for (const link of elements("a.parent")) link.setAttribute("href", link.getAttribute("href")?.replace("../", "") ?? "");
+}
+
 // The script comes first in the page, so that the browser never lays out the views that are hidden.
 document.documentElement.classList.add("scripted");
 document.addEventListener("DOMContentLoaded", async () => {
+  correctParentLink();
   enableCopyButtons();
   enableFindingList();
   rememberScrollPositions();
