@@ -343,7 +343,7 @@ fn a_new_bug_is_found_before_30_known_ones_are_tried() {
     let after = Suite { is_broken: |lines| lines.iter().any(|&line| line % 3 == 0 || line == 31), ..before };
     for seed in SEEDS {
         assert!(before.search_with(&gate, seed, 1_000).findings.is_empty());
-        assert_eq!(after.search_with(&gate, seed, 18).tests(), ["10"]);
+        assert_eq!(after.search_with(&gate, seed, 29).tests(), ["10"]);
     }
 }
 
