@@ -17,6 +17,7 @@ mod client;
 mod cluster;
 mod custom;
 pub(crate) mod hint;
+mod literal_secrets;
 mod names;
 mod objectives;
 mod options;

@@ -64,6 +64,16 @@ fn the_page_tells_what_happened_and_links_only_to_reports_that_exist() {
 }
 
 #[test]
+fn a_violation_that_only_the_monitor_saw_is_on_the_page() {
+    let mut timeline = Timeline::new("http://db", "register", at(0));
+    timeline.begin_window(1, Path::new("w1"), at(0));
+    let mut checked = Checked::without_results(Verdict::Unknown, "the disk is full");
+    checked.count_live_violation();
+    timeline.add_checked(1, checked, Verdict::Violation, at(60));
+    assert!(page(&timeline, 60).contains("a violation, which the check could not repeat: the disk is full"));
+}
+
+#[test]
 fn the_page_of_a_month_is_small_and_keeps_its_totals_and_a_lone_violation() {
     const WINDOWS: u64 = 30 * 24 * 60;
 

@@ -13,7 +13,6 @@ mod compose;
 mod condition;
 mod copy;
 mod defaults;
-mod literal_secrets;
 mod maintenance;
 mod membership;
 mod own_fault;

@@ -11,6 +11,7 @@ use growler_results::text::secrets::{REDACTED, redacted};
 use serde_json::Value;
 
 use super::TestOptions;
+use super::literal_secrets::settings_without_templates;
 
 /// Shorter AWS credentials are placeholders for local servers, such as `any` and `test`.
 const AWS_CHARS_MIN: usize = 12;
@@ -68,7 +69,13 @@ pub(crate) fn register_aws_credentials(credentials: &[String]) {
 
 fn add_document(set: &mut SecretSet, document: &Value, fill: &dyn Fn(&str) -> String) {
     match document {
-        Value::String(text) => set.add_line(&fill(text)),
+        Value::String(text) => {
+            let text = fill(text);
+            set.add_line(&text);
+            for secret in settings_without_templates(&text) {
+                set.add(secret);
+            }
+        }
         Value::Array(items) if items.iter().all(Value::is_string) => {
             set.add_arguments(&Vec::from_iter(items.iter().filter_map(Value::as_str).map(fill)));
         }

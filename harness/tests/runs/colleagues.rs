@@ -117,10 +117,12 @@ size = 25.5"#;
 fn the_copy_has_no_secret_and_a_replay_says_which_it_needs() {
     let author = Checkout::new();
     let in_vars = "ready = 'login --password {{ vars.login }}' # --password Hush1
-                   [vars]\npassword = 'Hush2'\nlogin = 'Hush3'";
+                   [vars]\npassword = 'Hush2'\nlogin = 'Hush3'\nsettings = 'requirepass HushB'";
     let in_commands = r#"env = { DB_PASS = "H\u0075sh5", API_TOKEN = "Hush6{{ index }}", PW = "{{ node }}-Hush" }
 ready = """login --password Hu\
-  sh7 --token Hush8{{ index }} db://me:Hush9@h requirepass HushA http://Hush0123456789abcdef@h/?sig=Hush9876543210abcdef""""#;
+  sh7 --token Hush8{{ index }} db://me:Hush9@h http://Hush0123456789abcdef@h/?sig=Hush9876543210abcdef
+requirepass HushA1
+login HushA1""""#;
     for (more, given, error) in
         [(in_vars, " --var login=Hush4", "--var login=VALUE"), (in_commands, "", "`nodes` held a secret")]
     {
@@ -139,7 +141,7 @@ ready = """login --password Hu\
         if !given.is_empty() {
             let replay = " --allow-commands -- --var login=Hush4";
             assert!(author.replay(254, &run, replay).contains("--var password=VALUE"));
-            author.replay(4, &run, &format!("{replay} --var password=Hush2"));
+            author.replay(4, &run, &format!("{replay} --var password=Hush2 --var settings=x"));
             assert_eq!(author.take_ran().unwrap(), "old");
         }
     }

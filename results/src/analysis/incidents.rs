@@ -164,4 +164,14 @@ mod tests {
         assert_eq!(Vec::from_iter(numbers), [vec![1, 2, 3], vec![4], vec![0]]);
         assert_eq!((incidents[0].from_ns, incidents[0].to_ns), (10 * tenth, 56 * tenth));
     }
+
+    #[test]
+    fn an_incident_names_no_fault_that_is_only_the_first_of_several() {
+        let fault = FaultEntry::default();
+        for (is_fault_uncertain, named) in [(false, 1), (true, 0)] {
+            let moment =
+                Moment { number: 1, name: "", from_ns: 0, to_ns: 1, fault: Some(&fault), is_fault_uncertain };
+            assert_eq!(merged([&moment].into_iter())[0].faults().len(), named);
+        }
+    }
 }

@@ -2,12 +2,13 @@
 
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { after, test } from "node:test";
+import { pathToFileURL } from "node:url";
 
-import { openReport, scrollsSideways } from "./support.mjs";
+import { buildRun, openReport, scrollsSideways } from "./support.mjs";
 
 const HOSTILE = "b <img src=x onerror=alert(1)>";
 const directory = mkdtempSync(join(tmpdir(), "growler-runs-"));
@@ -65,4 +66,18 @@ test("without scripts and at 390 px, names stay text and links lead to their rep
   assert.equal(await scrollsSideways(page), false);
   const link = await page.getByRole("link", { name: HOSTILE }).getAttribute("href");
   assert.equal(readFileSync(new URL(link, page.url()), "utf8"), "javascript:b #?%");
+});
+
+test("a report links to the index, also through the link `latest`", async t => {
+  const out = mkdtempSync(join(tmpdir(), "growler-runs-")), run = join(out, "name", "run");
+  t.after(() => rmSync(out, { recursive: true, force: true }));
+  const { file } = buildRun({ operations: [{ client: 0, from: 0, to: 1, key: "k", f: "write", value: 1 }] });
+  cpSync(dirname(file), run, { recursive: true });
+  symlinkSync("name/run", join(out, "latest"));
+  for (const words of [["runs", out], ["report", run]]) execFileSync(process.env.GROWLER, words, { stdio: "ignore" });
+
+  for (const path of [run, join(out, "latest")]) {
+    const page = await openReport(t, { file: join(path, "index.html") });
+    assert.equal(await page.locator("a.parent").evaluate(link => link.href), pathToFileURL(join(out, "index.html")).href);
+  }
 });

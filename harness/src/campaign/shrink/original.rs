@@ -375,7 +375,10 @@ fn cluster_copy(run: &RunFolder) -> Option<PathBuf> {
 
 /// Whether the file came with the run, and so may come from anybody.
 fn is_inside(file: &Path, run: &RunFolder) -> bool {
-    file.canonicalize().is_ok_and(|file| run.path().canonicalize().is_ok_and(|run| file.starts_with(run)))
+    // A link in the run may lead out of it.
+    let file = std::path::absolute(file).unwrap_or_default();
+    let mut places = file.ancestors().filter_map(|place| place.canonicalize().ok());
+    run.path().canonicalize().is_ok_and(|run| places.any(|place| place.starts_with(&run)))
 }
 
 /// Says so if the cluster file that was found is not the one that the run had.

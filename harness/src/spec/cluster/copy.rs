@@ -14,13 +14,14 @@ use growler_results::text::secrets::REDACTED;
 use growler_results::{RunFolder, TestFile};
 use serde_json::{Map, Value, json};
 
-use super::literal_secrets::{is_literal, literal_secrets};
 use super::{ClusterFile, Vars};
+use crate::spec::literal_secrets::{is_literal, literal_secrets};
 use crate::spec::origin::Origin;
 use crate::spec::secrets::stored_var;
 
 /// The first line, by which a copy is recognized.
-const HEADER: &str = "# The cluster file of this run, without its comments and secrets.\n";
+const HEADER: &str =
+    "# The cluster file of this run, without its comments and the secrets that growler knows.\n";
 
 /// In a URL, a user name or a query's value of this length may be a token.
 const TOKEN_CHARS_MIN: usize = 16;
@@ -33,7 +34,8 @@ impl ClusterFile {
         let (vars, texts) = (json!(self.vars), self.vars.texts());
         let vars = vars.as_object().into_iter().flatten().map(|(name, value)| {
             // As a whole, so that a replay can tell that it needs the value again.
-            let has_secret = stored_var(name, &texts[name]) != texts[name];
+            let has_secret =
+                stored_var(name, &texts[name]) != texts[name] || !literal_secrets(&texts[name]).is_empty();
             (name.clone(), if has_secret { json!(REDACTED) } else { value.clone() })
         });
         let vars = Some(vars.collect::<Map<_, _>>()).filter(|vars| !vars.is_empty());
@@ -47,8 +49,7 @@ impl ClusterFile {
         let text = std::fs::read_to_string(copy).unwrap_or_default();
         let mut kept: Map<String, Value> = toml::from_str(&text).unwrap_or_default();
         kept.remove("vars");
-        // What was redacted depends on the environment, and such a copy cannot be used instead.
-        !json!(kept).to_string().contains(REDACTED) && kept != self.redacted_document()
+        !may_be_same(&kept.into(), &self.redacted_document().into())
     }
 
     /// Where its original belongs, if this is a run's copy.
@@ -84,6 +85,23 @@ pub(super) fn home(path: &Path, text: &str, document: &Value, vars: &Vars) -> an
         );
     }
     Ok(home)
+}
+
+/// Whether two copies are equal, apart from the texts that lost a secret: which secrets are known depends on the environment.
+fn may_be_same(one: &Value, other: &Value) -> bool {
+    match (one, other) {
+        (Value::String(one), Value::String(other)) => {
+            one == other || one.contains(REDACTED) || other.contains(REDACTED)
+        }
+        (Value::Array(one), Value::Array(other)) => {
+            one.len() == other.len() && one.iter().zip(other).all(|(one, other)| may_be_same(one, other))
+        }
+        (Value::Object(one), Value::Object(other)) => {
+            one.len() == other.len()
+                && one.iter().all(|(key, one)| other.get(key).is_some_and(|other| may_be_same(one, other)))
+        }
+        _ => one == other,
+    }
 }
 
 /// The value of the key `name`, without its secrets.

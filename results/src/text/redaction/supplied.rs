@@ -120,7 +120,9 @@ fn value_after(text: &str, name_range: Range<usize>) -> Option<Range<usize>> {
     // Skip the separator: `=`, the space after an option, or the colon of a header or a JSON field.
     let word = match rest.strip_prefix('=') {
         Some(word) => word,
-        None if name.starts_with('-') && rest.starts_with(' ') => rest.trim_start(),
+        None if name.starts_with('-') && rest.starts_with(' ') => {
+            rest.trim_start().trim_start_matches("\\\n").trim_start()
+        }
         None if is_quoted && is_header(name) && rest.starts_with(": ") => rest[1..].trim_start(),
         None => json_string(rest)?,
     };

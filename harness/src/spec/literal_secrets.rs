@@ -3,9 +3,12 @@
 //! Such a text may be a script that writes a configuration file or runs SQL, so more forms count than in a command or a log.
 
 use std::ops::Range;
+use std::path::Path;
 
 use growler_results::text::redaction::names::holds_secret;
 use growler_results::text::secrets::values;
+
+const QUOTES: [char; 2] = ['\'', '"'];
 
 /// The byte ranges of the secrets in `text`, in order and without overlaps.
 pub(super) fn literal_secrets(text: &str) -> Vec<Range<usize>> {
@@ -26,7 +29,9 @@ pub(super) fn literal_secrets(text: &str) -> Vec<Range<usize>> {
 /// Whether a value has characters of its own. A template, a path and a reference such as `$TOKEN` only say where a secret is.
 pub(super) fn is_literal(value: &str) -> bool {
     let own = with_templates_as(' ', value);
-    own.contains(char::is_alphanumeric) && !own.trim_start().starts_with(['/', '.', '$'])
+    let is_path = own.trim_start().starts_with('/') && (own.starts_with(' ') || Path::new(value).exists());
+    let is_reference = ["$", "./", "../"].iter().any(|start| value.starts_with(start));
+    own.contains(char::is_alphanumeric) && !is_path && !is_reference
 }
 
 /// Replaces every byte of each `{{ … }}` with the ASCII character `filler`, so that positions stay the same.
@@ -43,19 +48,40 @@ fn with_templates_as(filler: char, text: &str) -> String {
     plain + rest
 }
 
-/// The values in `password: VALUE`, `password = VALUE`, `requirepass VALUE` and `PASSWORD 'VALUE'`.
+/// The secrets in settings, such as `password: VALUE`, apart from those with a template.
+pub(super) fn settings_without_templates(text: &str) -> Vec<&str> {
+    let plain = with_templates_as('x', text);
+    let values = settings(&plain).filter_map(|range| text.get(range));
+    values.filter(|value| !value.contains("{{") && is_literal(value)).collect()
+}
+
+/// The values in `password: VALUE`, `"password" = VALUE`, `requirepass VALUE` and `PASSWORD 'VALUE'`. One without quotes ends
+/// with its line or its shell command.
 fn settings(text: &str) -> impl Iterator<Item = Range<usize>> {
     let is_name_part = |c: char| c.is_alphanumeric() || "_-./$".contains(c);
-    let names = text.split(move |c| !is_name_part(c)).filter(|name| !name.contains(['/', '$']));
-    names.filter_map(move |name| {
-        let after = &text[offset(text, name) + name.len()..];
+    let names = text.split(move |c| !is_name_part(c));
+    names.filter(|name| !name.starts_with('-') && !name.contains(['/', '$'])).filter_map(move |name| {
+        let Range { start, end } = range(text, name);
+        let is_quoted = text[..start].ends_with(QUOTES) && text[end..].starts_with(QUOTES);
+        let after = &text[end + usize::from(is_quoted)..];
         let rest = after.trim_start_matches([' ', '\t', ':', '=']);
-        let value = match rest.chars().next().filter(|_| rest.len() < after.len())? {
-            quote @ ('\'' | '"') => rest[1..].split([quote, '\n']).next()?,
-            _ => rest.split(|c: char| c.is_whitespace() || ";'\"".contains(c)).next()?,
+        let separator = &after[..after.len() - rest.len()];
+        // `NAME=VALUE` ends at a space, as in a command.
+        if separator.is_empty() || separator == "=" {
+            return None;
+        }
+
+        // In "the token is read later", no value follows the name.
+        let begins_line = text[..start].trim_end_matches([' ', '\t']).ends_with('\n');
+        let is_setting = separator.contains([':', '=']) || begins_line || name.ends_with("pass");
+        let value = match rest.trim_start_matches('\\').strip_prefix(QUOTES) {
+            Some(quoted) => quoted.split(['\'', '"', '\n']).next()?.trim_end_matches('\\'),
+            None if is_setting && !rest.starts_with('-') => {
+                rest.split(|c| "\n;'\"|&>".contains(c)).next()?.trim_end()
+            }
+            None => return None,
         };
-        let is_secret = !value.starts_with('-') && holds_secret(name, value);
-        is_secret.then(|| range(text, value))
+        holds_secret(name, value).then(|| range(text, value))
     })
 }
 
@@ -67,13 +93,10 @@ fn url_passwords(text: &str) -> impl Iterator<Item = Range<usize>> {
     })
 }
 
-/// Where `part`, a slice of `text`, begins in it.
-fn offset(text: &str, part: &str) -> usize {
-    part.as_ptr().addr() - text.as_ptr().addr()
-}
-
+/// Where `part`, a slice of `text`, lies in it.
 fn range(text: &str, part: &str) -> Range<usize> {
-    offset(text, part)..offset(text, part) + part.len()
+    let start = part.as_ptr().addr() - text.as_ptr().addr();
+    start..start + part.len()
 }
 
 #[cfg(test)]
@@ -88,7 +111,17 @@ mod tests {
             ("cat >c <<E\npassword: a\n  token = \"b c\"\nrequirepass d\nE", &["a", "b c", "d"]),
             ("psql -c \"CREATE USER u PASSWORD 'a b'\"", &["a b"]),
             ("password: {{ vars.pw }}\ntoken = $T\nsecret: {{ data }}/secret\npassword_file: f", &[]),
-            ("cat /run/secret x; login $TOKEN x; psql --password -h db; auth: trust", &[]),
+            ("{'password': 'a', \"token\" = \"b\"} PASSWORD \\\"c\\\"", &["a", "b", "c"]),
+            (
+                "password: .a b\nrequirepass /c+d\nPASSWORD = \"{{ node }}.e\"",
+                &[".a b", "/c+d", "{{ node }}.e"],
+            ),
+            ("c --password \\\n  a --token \\\n  {{ node }}", &["a"]),
+            (
+                "# The token is read later\nkubectl create secret generic a; echo secret >f; sshpass -e ssh h",
+                &[],
+            ),
+            ("cat /run/secret x; login $TOKEN x; auth: trust", &[]),
         ] {
             assert_eq!(
                 Vec::from_iter(literal_secrets(text).into_iter().map(|at| &text[at])),
