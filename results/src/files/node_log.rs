@@ -234,7 +234,7 @@ impl Line {
     }
 
     /// Whether it is a frame of a stack trace that follows its error, as those of Java, .NET, Node.js and Ruby do.
-    fn is_frame(&self) -> bool {
+    pub(crate) fn is_frame(&self) -> bool {
         let text = self.raw.trim_start();
         text.len() < self.raw.len() && ["at ", "... ", "from "].iter().any(|start| text.starts_with(start))
     }

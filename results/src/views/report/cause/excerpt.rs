@@ -95,6 +95,10 @@ pub(super) fn tail(log: &Log, end: u64) -> io::Result<Excerpt> {
         }
         fatal = Some(at);
     }
+    // An exception need not have a telling word, but its frames follow it.
+    let is_frame = |at: usize| lines[groups[at][0]].is_frame();
+    let fatal =
+        fatal.or_else(|| (1..groups.len()).rfind(|&at| is_frame(at) && !is_frame(at - 1)).map(|at| at - 1));
     let (before, after, last) = TAIL_LINES;
     let anchor = fatal.unwrap_or(groups.len().saturating_sub(after));
     let is_shown = |at: &usize| (at + before >= anchor && *at < anchor + after) || at + last >= groups.len();
