@@ -48,8 +48,8 @@ use std::time::Duration;
 
 pub(crate) use driver::try_client;
 pub(crate) use dry_run::{
-    Allowance, CAP_FLAGS, Need, hourly_outlook, on_aws, outlook, outlook_of_all, sampled_share, shortfall,
-    size_warnings, watch_permissions,
+    Allowance, CAP_FLAGS, Need, hourly_outlook, minutes_of_load, on_aws, outlook, outlook_of_all,
+    sampled_share, shortfall, size_warnings, watch_permissions,
 };
 pub(crate) use end::Finished;
 use growler_checker::finding::Note;

@@ -130,15 +130,30 @@ fn selected_cases(spec: &TestSpec) -> usize {
     spec.cases.selected.as_ref().map_or_else(|| sweep_ids().count(), BTreeSet::len)
 }
 
+/// How long the load of these runs takes: `2.0 minutes of load`, or a range if some go on until they have tested enough.
+pub(crate) fn minutes_of_load(specs: &[&TestSpec], at_a_time: usize) -> String {
+    let minutes = |time_of: fn(&TestSpec) -> Duration| {
+        let times = || specs.iter().map(|spec| time_of(spec));
+        let shared = times().sum::<Duration>().div_f64(at_a_time as f64);
+        format!("{:.1}", times().fold(shared, Duration::max).as_secs_f64() / 60.0)
+    };
+    let (least, most) =
+        (minutes(|spec| spec.load.time), minutes(|spec| spec.load.longest.unwrap_or(spec.load.time)));
+    if least == most {
+        format!("{least} minutes of load")
+    } else {
+        format!("{least} to {most} minutes of load")
+    }
+}
+
 /// Describes the combined duration, tables and cost of these runs, when `at_a_time` of them run in parallel.
 pub(crate) fn outlook_of_all(specs: &[TestSpec], at_a_time: u32) -> Vec<String> {
     let (untimed, timed): (Vec<_>, Vec<_>) = specs.iter().partition(|spec| spec.ends_with_cases());
-    let load: Duration = timed.iter().map(|spec| spec.load.time).sum();
-    let minutes = (load / at_a_time).as_secs_f64() / 60.0;
+    let load = minutes_of_load(&timed, at_a_time as usize);
     let workloads = counted(specs.iter().flat_map(TestSpec::lanes).count(), "workload");
     let cases = untimed.first().map(|spec| format!(", and {} of api", counted(selected_cases(spec), "case")));
     let cases = cases.unwrap_or_default();
-    let mut lines = vec![format!("{workloads}, {at_a_time} at a time: {minutes:.1} minutes of load{cases}")];
+    let mut lines = vec![format!("{workloads}, {at_a_time} at a time: {load}{cases}")];
     let Some(Target::Endpoints(endpoints)) = specs.first().map(|spec| &spec.target) else { return lines };
     let location = match &endpoints.table {
         None => "growler-<run>-… are created, and removed at the end".to_owned(),

@@ -1,13 +1,12 @@
 //! Describes a suite without starting or sending anything (`--dry-run`).
 
 use std::collections::BTreeMap;
-use std::time::Duration;
 
 use growler_results::files::suite::Row;
 
 use super::Ready;
 use crate::error::{Blame, CommandError};
-use crate::run::{on_aws, shortfall, size_warnings};
+use crate::run::{minutes_of_load, on_aws, shortfall, size_warnings};
 use crate::spec::{Seeds, Target, TestSpec, redacted};
 use crate::terminal::{counted, warn};
 
@@ -15,7 +14,7 @@ use crate::terminal::{counted, warn};
 pub(crate) fn outlook(ready: &Ready) -> Result<Vec<String>, CommandError> {
     let (suite, specs) = (&ready.suite, ready.specs().internal()?);
     let mut lines = vec!["dry run: nothing was started or sent".to_owned()];
-    let (mut runs, mut load, mut longest) = (0, Duration::ZERO, Duration::ZERO);
+    let mut runs = Vec::new();
     let mut billed: BTreeMap<_, Vec<TestSpec>> = BTreeMap::new();
     for (row, spec) in suite.rows.iter().zip(&specs).filter(|(row, _)| !row.runs.is_empty()) {
         lines.push(describe(row, spec));
@@ -23,17 +22,17 @@ pub(crate) fn outlook(ready: &Ready) -> Result<Vec<String>, CommandError> {
             warn(&format!("row `{}`: {warning}", row.name));
         }
         for run in &row.runs {
-            (runs, load, longest) = (runs + 1, load + spec.load.time, longest.max(spec.load.time));
+            runs.push(spec);
             if let Some(endpoints) = spec.target.endpoints().filter(|_| spec.client.is_none()) {
                 let seeded = TestSpec { seeds: Seeds::new(run.seed), ..spec.clone() };
                 billed.entry((endpoints.values(), endpoints.table.clone())).or_default().push(seeded);
             }
         }
     }
-    let minutes = load.div_f64(suite.parallel as f64).max(longest).as_secs_f64() / 60.0;
+    let load = minutes_of_load(&runs, suite.parallel);
     lines.push(format!(
-        "total: {}, {} at a time: about {minutes:.1} minutes of load, plus set-up and checking",
-        counted(runs, "run"),
+        "total: {}, {} at a time: about {load}, plus set-up and checking",
+        counted(runs.len(), "run"),
         suite.parallel
     ));
     for ((urls, _), specs) in &billed {
