@@ -23,13 +23,20 @@ impl Companion {
         let (coverage, stats) = (&run.end.coverage, results.stats);
         let is_refused = coverage.refused.iter().any(|(f, refused)| refused.too_many(f).is_some());
         let fails_often = results.failed_requests.as_ref().is_some_and(FailedRequests::prevent_a_pass);
+        // If nothing failed, a function that was never ok was never called. The checks may then have nothing to decide.
+        let lacks_calls = !coverage.never_ok.is_empty() && stats.ok == stats.ops;
         let serves_nothing = stats.ok * ONE_OK_IN < stats.ops
-            || (stats.ops >= OPERATIONS_MIN && !coverage.never_ok.is_empty());
+            || (stats.ops >= OPERATIONS_MIN && !coverage.never_ok.is_empty() && !lacks_calls);
         let lacks_final_reads =
             coverage.ending.as_ref().is_some_and(|one| one.coverage().has_many_failures());
 
         let has_failed = is_refused || fails_often || serves_nothing || lacks_final_reads;
-        let is_too_small = results.verdict == Verdict::Vacuous && !has_failed;
+        // A cap that ends so small a load may also refuse its final reads.
+        let is_starved =
+            coverage.cut.is_some() && results.reasons.iter().any(|one| one.verdict == Verdict::Vacuous);
+        let has_tested_little = results.verdict == Verdict::Vacuous
+            || (results.verdict == Verdict::Unknown && (lacks_calls || is_starved));
+        let is_too_small = has_tested_little && !has_failed;
         let counts = run.test.chosen == Some(Choice::Named) || !is_too_small;
         Self { workload: run.test.workload.clone(), counts, results }
     }
@@ -86,4 +93,28 @@ pub(super) fn joined(mut lead: Results, companions: &[Companion], run: Option<&R
     let allowed = lead.of_each_workload().flat_map(|results| &results.allowed);
     let allowed: BTreeSet<String> = allowed.filter(|name| !fails_somewhere(name)).cloned().collect_tree();
     Results { allowed: allowed.into_iter().collect(), ..lead }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::judge::tests::Input;
+    use crate::verdict::OpCounts;
+
+    #[test]
+    fn a_function_that_was_never_ok_counts_only_if_it_may_have_been_called() {
+        let mut run = RecordedRun::default();
+        run.end.coverage.never_ok = vec!["add".to_owned()];
+        for (verdict, fail, counts) in [
+            (Verdict::Vacuous, 0, false),
+            (Verdict::Unknown, 0, false),
+            (Verdict::Violation, 0, true),
+            (Verdict::Vacuous, 9, true),
+            (Verdict::Unknown, 9, true),
+        ] {
+            let stats = OpCounts { ops: 60 + fail, ok: 60, fail, info: 0 };
+            let results = Results { verdict, stats, ..Input::default().results() };
+            assert_eq!(Companion::of(&run, results).counts, counts, "{verdict:?}, {fail}");
+        }
+    }
 }
