@@ -15,7 +15,7 @@ use growler_plan::NodeName;
 use parking_lot::Mutex;
 use tokio_util::task::AbortOnDropHandle;
 
-use super::port_probe::{PortKind, probe};
+use super::port_probe::{PortKind, Reply, probe};
 use crate::mechanism::Mechanism;
 use crate::spec::{CLIENT, ClusterFile, Lifecycle, Variables};
 
@@ -23,6 +23,8 @@ const WRAPPER: &str = "its port kept responding, so `run` is probably a wrapper,
                        itself with `exec`, or use `compose` or `agent`";
 /// The wait before a killed node's port is probed again. A socket may outlast its process for a moment.
 const CLOSE_TIME: Duration = Duration::from_millis(100);
+/// How often a killed node's port may be silent. On a busy machine, even a probe of a closed port can time out.
+const PROBES_MAX: u32 = 8;
 
 /// Where a node itself listens.
 struct OwnPort {
@@ -131,16 +133,21 @@ impl LocalServers {
         observed.watch.take_crashes().into_iter().for_each(|crash| observed.note(crash));
     }
 
-    /// Call it after killing the node's processes. Probes the node's port, twice if need be, and fails if a server is still
+    /// Call it after killing the node's processes. Probes the node's port, repeatedly if need be, and fails if a server is still
     /// there. Succeeds without probing if the node has no known port, or runs in a network namespace.
     pub(super) async fn confirm_kill(&self, node: &str) -> Result<(), &'static str> {
         let Some(port) = self.ports.get(node) else { return Ok(()) };
-        if !probe(&port.url).await.survives_kill(port.kind) {
-            return Ok(());
+        for attempt in 1..=PROBES_MAX {
+            let reply = probe(&port.url).await;
+            if !reply.survives_kill(port.kind) {
+                return Ok(());
+            }
+            if attempt > 1 && reply != Reply::Silence {
+                break;
+            }
+            tokio::time::sleep(CLOSE_TIME).await;
         }
-
-        tokio::time::sleep(CLOSE_TIME).await;
-        if probe(&port.url).await.survives_kill(port.kind) { Err(WRAPPER) } else { Ok(()) }
+        Err(WRAPPER)
     }
 
     /// Fails if the server responds although the node's processes are paused.
