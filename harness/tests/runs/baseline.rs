@@ -89,7 +89,7 @@ fn recorded_cases_outlast_the_time_and_every_report_names_the_new_one() {
         unchanged.contains("b.json: nothing new") && unchanged.contains("the baseline lacks"),
         "{unchanged}"
     );
-    exits_with(2, here, &format!("{update} --max-requests 100"));
+    exits_with(2, here, &format!("{update} --max-requests 50"));
     assert_eq!(json(&file), stored);
     let capped: Value = serde_json::from_str(&report(here, "results.json")).unwrap();
     let undecided = capped["baseline"]["undecided"][0].as_str().unwrap();
@@ -227,7 +227,11 @@ fn mistakes_and_runs_that_cannot_be_trusted_write_nothing() {
 
     exits_with(0, here, &format!("test {update} --dry-run"));
     exits_with(4, here, &format!("test {update} --endpoint http://{}", reserve_address()));
-    let vacuous = exits_with(3, here, &format!("test {update} --nodes 1 --faults none --time 1s --rate 20"));
+    let vacuous = exits_with(
+        3,
+        here,
+        &format!("test {update} --workload register --nodes 1 --faults none --time 1s --rate 20"),
+    );
     assert!(vacuous.contains("not updated"), "{vacuous}");
     assert!(!here.join("b.json").exists());
 
