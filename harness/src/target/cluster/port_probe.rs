@@ -1,11 +1,16 @@
 //! Confirms a kill or a pause at the node's own port, with a new connection. A signal may have hit only a wrapper, such as
 //! Docker's client, while the server keeps responding.
 
+use std::sync::LazyLock;
 use std::time::Duration;
 
-use crate::target::probe_client;
-
 const RESPONSE_TIMEOUT: Duration = Duration::from_millis(500);
+
+/// Building a client reads the system's certificates, which would delay every fault. This one keeps no connections.
+static CLIENT: LazyLock<reqwest::Client> = LazyLock::new(|| {
+    let builder = reqwest::Client::builder().no_proxy().pool_max_idle_per_host(0);
+    builder.build().expect("the HTTP client cannot be set up")
+});
 
 /// What a port does with an HTTP request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -42,7 +47,7 @@ impl Reply {
 }
 
 pub(super) fn probe(url: &str) -> impl Future<Output = Reply> + use<> {
-    let request = probe_client::direct().get(url).timeout(RESPONSE_TIMEOUT);
+    let request = CLIENT.get(url).timeout(RESPONSE_TIMEOUT);
     async {
         match request.send().await {
             Ok(response) if matches!(response.status().as_u16(), 502..=504) => Reply::BadGateway,
