@@ -39,10 +39,10 @@ fn replicated(writers: &[usize], has: impl Fn(usize, usize) -> bool, is_set: boo
         let f = if is_set { "add" } else { "write" };
         history = through(history.invoke(0, f, json!(n)).ok(0, json!(n)), node, &Vec::from_iter(0..=n));
     }
-    for node in 0..3 {
+    for (node, name) in NODES.into_iter().enumerate() {
         let held = Vec::from_iter((0..writers.len()).filter(|&n| has(node, n)));
         let value = if is_set { json!(held) } else { json!(held.last()) };
-        let asked = history.invoke(9, "replica-read", ()).edit(|event| event.node = Some(NODES[node].into()));
+        let asked = history.invoke(9, "replica-read", ()).edit(|event| event.node = Some(name.into()));
         history = through(asked.ok(9, value), node, &held);
     }
     history.events()

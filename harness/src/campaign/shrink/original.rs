@@ -170,16 +170,14 @@ impl Original {
         check_secrets(&arguments, &test).usage()?;
         locate_files(&mut arguments, &test, &folder);
         check_commands(&arguments, source.allow_commands).usage()?;
-        let given_cluster = overrides.get("cluster").map(PathBuf::from);
-        if given_cluster.as_ref().is_some_and(|file| is_inside(file, &folder)) {
-            check_commands(&overrides, source.allow_commands).usage()?;
-        }
+        check_commands(&overrides, source.allow_commands || !names_file_of(&overrides, &folder)).usage()?;
+        let is_cluster_given = overrides.has("cluster");
         arguments.extend(overrides);
         if source.allow_remote && (arguments.has("endpoint") || arguments.has("cluster")) {
             arguments.enable("allow-remote");
         }
         let spec = TestSpec::of(&arguments.options().usage()?)?;
-        if given_cluster.is_none() {
+        if !is_cluster_given {
             note_changed_cluster(&spec, &folder);
         }
         if arguments.has("allow-remote") {
@@ -373,8 +371,9 @@ fn cluster_copy(run: &RunFolder) -> Option<PathBuf> {
     path.symlink_metadata().is_ok_and(|found| found.is_file()).then_some(path)
 }
 
-/// Whether the file came with the run, and so may come from anybody.
-fn is_inside(file: &Path, run: &RunFolder) -> bool {
+/// Whether `--cluster` names a file that came with the run, and so may come from anybody.
+fn names_file_of(arguments: &Arguments, run: &RunFolder) -> bool {
+    let Some(file) = arguments.get("cluster") else { return false };
     // A link in the run may lead out of it.
     let file = std::path::absolute(file).unwrap_or_default();
     let mut places = file.ancestors().filter_map(|place| place.canonicalize().ok());

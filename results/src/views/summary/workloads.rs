@@ -79,7 +79,7 @@ impl Summary {
                 match self.outcomes.iter_mut().find(|line| line.label == label) {
                     Some(line) if worst == Validity::Valid => line.text = text,
                     Some(line) if worst < own.checks[&label].valid => {
-                        line.text = format!("{text}; {}", line.text)
+                        line.text = format!("{text}; {}", line.text);
                     }
                     Some(line) => line.text += &format!("; {text}"),
                     None => self.outcomes.push(Fact::new(label, text)),
