@@ -28,6 +28,15 @@ use crate::clock::{RunClock, nanoseconds};
 /// The load avoids an endpoint that has failed for this long, even if `--outage-after` is longer.
 const AVOID_AFTER: Duration = Duration::from_secs(3);
 
+/// An error, and what it means if its name would mislead: a server that reports a missing table is not down.
+fn explained(error: &str) -> String {
+    if error.contains("ResourceNotFoundException") {
+        format!("the server responds, but growler's table is gone, so data may be lost ({error})")
+    } else {
+        error.to_owned()
+    }
+}
+
 /// A kind of request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Access {
@@ -253,7 +262,7 @@ impl Health {
         let what = if is_total { format!("no {what} succeeded") } else { format!("most {what}s failed") };
         let is_one = scope != Scope::System || self.urls.len() == 1;
         let rest = if is_one { "" } else { ", and no other endpoint is known to be healthy" };
-        let seconds = now.since(began).as_secs_f64();
+        let (seconds, error) = (now.since(began).as_secs_f64(), explained(error));
         let explanation = format!("outage: {what} for {seconds:.1} s at {url}{rest}: {error}");
         let symptom = format!("{what} at {url}{rest}: {error}");
         Outage { scope, endpoint: is_one.then(|| url.clone()), is_total, began, explanation, symptom }

@@ -158,8 +158,8 @@ impl Cause {
     fn of_losses(run: &Changes, names_workload: bool) -> Option<Self> {
         let lost = match run.lost_features.as_slice() {
             [] if run.unsupported.is_empty() => return None,
-            [] => "some requests".to_owned(),
-            features => abridged(features),
+            [] => "no longer supports some requests".to_owned(),
+            features => format!("now rejects growler's probe for {}", abridged(features)),
         };
         let workload = names_workload.then(|| format!("in {}", run.workload));
         Some(Self {
@@ -169,7 +169,7 @@ impl Cause {
                 is_under_load: false,
                 size: run.unsupported.len().max(1),
             },
-            sentence: format!("The server no longer supports {lost}"),
+            sentence: format!("The server {lost}"),
             place: some_cases(&run.unsupported).or(workload).unwrap_or_default(),
             detail: String::new(),
         })

@@ -233,7 +233,8 @@ fn regressions(changes: &Changes) -> Vec<Reason> {
         reasons.push(Reason::new(Verdict::Violation, text));
     }
     if !changes.lost_features.is_empty() && !changes.update {
-        let text = format!("new: the server no longer supports {}", changes.lost_features.join(", "));
+        let text =
+            format!("new: the server now rejects growler's probe for {}", changes.lost_features.join(", "));
         reasons.push(Reason::new(Verdict::Violation, text));
     }
     reasons

@@ -120,3 +120,9 @@ fn a_window_records_each_outage_with_its_whole_length() {
     let next = "0-100 outage of 110.0 s so far, which began 10.0 s before this window: at first no write succeeded at url: no";
     assert_eq!(recorded(RunClock::since(window.began() + Duration::from_secs(100)), 200), [next]);
 }
+
+#[test]
+fn a_missing_table_is_not_described_as_a_server_that_is_down() {
+    assert!(explained("ResourceNotFoundException: no").starts_with("the server responds, but"));
+    assert_eq!(explained("timeout"), "timeout");
+}

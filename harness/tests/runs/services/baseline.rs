@@ -27,7 +27,7 @@ fn assert_loss_fails_the_gate(test: &str, breaks: &str, feature: &str) {
     let output = reduced.test(&gate);
     reduced.assert_ended(&output, 1);
     let printed = stdout(&output);
-    assert!(printed.contains(&format!("no longer supports {feature}")), "{printed}");
+    assert!(printed.contains(&format!("probe for {feature}")), "{printed}");
 
     let run = latest(reduced.out.path());
     let recheck = growler(&["check", run.to_str().unwrap()]).output().unwrap();
