@@ -59,7 +59,7 @@ fn an_audit_ranks_the_regressions_of_all_its_workloads_together() {
     let order = [
         "(lost-write in register and upsert).",
         "(stale-read in register).",
-        "supports Scan (in batch).",
+        "probe for Scan (in batch).",
         "(case a).",
     ];
     for shown in [&text, &page] {
