@@ -237,6 +237,7 @@ fn render(
         parent => Serde(contents.test.as_ref().and_then(|_| parent::parent(Path::new(folder)))),
         interruptions => interrupted.as_deref().map(|periods| interruptions::by_kind(contents, periods)),
         compact => true,
+        is_worst_elsewhere => summary.failing().next().is_some_and(|worst| worst.workload.is_some()),
         elsewhere => Serde(Vec::from_iter(elsewhere.map(DiagnosticView::from))),
         rerun => contents.results.as_ref().and_then(|results| results.rerun.clone()),
         objectives => Serde(contents.results.as_ref().map(|results| &results.objectives)),
