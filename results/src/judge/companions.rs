@@ -1,12 +1,14 @@
 //! Joins the results of a run's workloads into one verdict.
 //!
 //! A *companion* is a workload that ran beside the *lead*. A violation in it always counts, and so does a check that could not
-//! decide. One that tested too little counts only if the user named it, or if the system failed its requests.
+//! decide, unless it lacked operations. One that tested too little counts only if the user named it, or if the system failed its
+//! requests.
 
 use std::collections::BTreeSet;
 
 use growler_checker::collections::collect_tree::CollectTree;
 
+use super::reasons::is_undecided_check;
 use crate::files::contents::RecordedRun;
 use crate::verdict::{Choice, Companion, FailedRequests, Limitation, Reason, Results, Verdict};
 
@@ -34,8 +36,10 @@ impl Companion {
         // A cap that ends so small a load may also refuse its final reads.
         let is_starved =
             coverage.cut.is_some() && results.reasons.iter().any(|one| one.verdict == Verdict::Vacuous);
+        let is_only_undecided = results.findings.is_empty()
+            && results.reasons.iter().all(|one| one.verdict == Verdict::Vacuous || is_undecided_check(one));
         let has_tested_little = results.verdict == Verdict::Vacuous
-            || (results.verdict == Verdict::Unknown && (lacks_calls || is_starved));
+            || (results.verdict == Verdict::Unknown && is_only_undecided && (lacks_calls || is_starved));
         let is_too_small = has_tested_little && !has_failed;
         let counts = run.test.chosen == Some(Choice::Named) || !is_too_small;
         Self { workload: run.test.workload.clone(), counts, results }
@@ -105,16 +109,19 @@ mod tests {
     fn a_function_that_was_never_ok_counts_only_if_it_may_have_been_called() {
         let mut run = RecordedRun::default();
         run.end.coverage.never_ok = vec!["add".to_owned()];
-        for (verdict, fail, counts) in [
-            (Verdict::Vacuous, 0, false),
-            (Verdict::Unknown, 0, false),
-            (Verdict::Violation, 0, true),
-            (Verdict::Vacuous, 9, true),
-            (Verdict::Unknown, 9, true),
+        let undecided = "the check set-full could not decide";
+        for (verdict, why, fail, counts) in [
+            (Verdict::Vacuous, "", 0, false),
+            (Verdict::Unknown, undecided, 0, false),
+            (Verdict::Unknown, "`ok` responses without a usable result could not be checked: 1", 0, true),
+            (Verdict::Violation, "", 0, true),
+            (Verdict::Vacuous, "", 9, true),
+            (Verdict::Unknown, undecided, 9, true),
         ] {
             let stats = OpCounts { ops: 60 + fail, ok: 60, fail, info: 0 };
-            let results = Results { verdict, stats, ..Input::default().results() };
-            assert_eq!(Companion::of(&run, results).counts, counts, "{verdict:?}, {fail}");
+            let reasons = vec![Reason::new(verdict, why)];
+            let results = Results { verdict, stats, reasons, ..Input::default().results() };
+            assert_eq!(Companion::of(&run, results).counts, counts, "{verdict:?}, {why}, {fail}");
         }
     }
 }
