@@ -71,15 +71,20 @@ fn settings(text: &str) -> impl Iterator<Item = Range<usize>> {
             return None;
         }
 
-        // In "the token is read later", no value follows the name.
-        let begins_line = text[..start].trim_end_matches([' ', '\t']).ends_with('\n');
-        let is_setting = separator.contains([':', '=']) || begins_line || name.ends_with("pass");
-        let value = match rest.trim_start_matches('\\').strip_prefix(QUOTES) {
-            Some(quoted) => quoted.split(['\'', '"', '\n']).next()?.trim_end_matches('\\'),
-            None if is_setting && !rest.starts_with('-') => {
-                rest.split(|c| "\n;'\"|&>".contains(c)).next()?.trim_end()
+        // In "the token is read later" and "password authentication failed", no value follows the name.
+        let before = text[..start].trim_end_matches([' ', '\t']);
+        let begins_line = before.is_empty() || before.ends_with(['\n', '\'', '"']);
+        let is_setting = separator.contains([':', '=']) || name.ends_with("pass");
+        let word = rest.trim_start_matches('\\');
+        let value = match word.chars().next()? {
+            quote @ ('\'' | '"') => word[1..].split([quote, '\n']).next()?.trim_end_matches('\\'),
+            first if (is_setting || begins_line) && !"-|&>".contains(first) => {
+                let line = rest.split(['\n', ';', '\'', '"']).next()?;
+                let ends = [" |", " &", " >", " #"].into_iter().filter_map(|end| line.find(end));
+                let value = line[..ends.min().unwrap_or(line.len())].trim_end();
+                Some(value).filter(|_| is_setting || !value.contains(' '))?
             }
-            None => return None,
+            _ => return None,
         };
         holds_secret(name, value).then(|| range(text, value))
     })
@@ -121,6 +126,8 @@ mod tests {
                 "# The token is read later\nkubectl create secret generic a; echo secret >f; sshpass -e ssh h",
                 &[],
             ),
+            ("masterauth a&b # c\necho \"masterauth d\" >>f\npassword: \"e'f\"", &["a&b", "d", "e'f"]),
+            ("password authentication failed", &[]),
             ("cat /run/secret x; login $TOKEN x; auth: trust", &[]),
         ] {
             assert_eq!(

@@ -72,12 +72,14 @@ fn add_document(set: &mut SecretSet, document: &Value, fill: &dyn Fn(&str) -> St
         Value::String(text) => {
             let text = fill(text);
             set.add_line(&text);
-            for secret in settings_without_templates(&text) {
-                set.add(secret);
-            }
+            add_settings(set, &text);
         }
         Value::Array(items) if items.iter().all(Value::is_string) => {
-            set.add_arguments(&Vec::from_iter(items.iter().filter_map(Value::as_str).map(fill)));
+            let words = Vec::from_iter(items.iter().filter_map(Value::as_str).map(fill));
+            set.add_arguments(&words);
+            for word in &words {
+                add_settings(set, word);
+            }
         }
         Value::Array(items) => items.iter().for_each(|item| add_document(set, item, fill)),
         Value::Object(members) => {
@@ -90,6 +92,12 @@ fn add_document(set: &mut SecretSet, document: &Value, fill: &dyn Fn(&str) -> St
             }
         }
         _ => {}
+    }
+}
+
+fn add_settings(set: &mut SecretSet, text: &str) {
+    for secret in settings_without_templates(text) {
+        set.add(secret);
     }
 }
 
