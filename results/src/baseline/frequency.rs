@@ -86,8 +86,8 @@ impl Occurrences {
         operations.each_chunk(&mut |chunk| {
             for op in chunk {
                 starts.entry(op.index).and_modify(|start| *start = Some(op.start_ns()));
-                // Final reads only reveal what happened before them.
-                if op.outcome() == Outcome::Ok && !op.is_marked_final() {
+                // Final reads and checkpoints only reveal what happened before them.
+                if op.outcome() == Outcome::Ok && !op.is_marked_final() && !op.is_provisional() {
                     let part = usize::from(period(&faults, op.start_ns()).0);
                     served[part] += 1;
                     samples[part].extend(served[part].is_multiple_of(SAMPLE_EVERY).then(|| op.start_ns()));
@@ -177,8 +177,8 @@ impl Part {
         let larger = self.incidents.values().filter(|findings| **findings > before.largest).count() as u64;
         let chance = chance(now.incidents, before.incidents, share).min(chance(larger, 0, share));
 
-        // One more, so that no rate is infinitely above that of a baseline without findings.
-        let usual = (before.findings as f64 + 1.0) / before.operations as f64;
+        // At least one, so that no rate is infinitely above that of a baseline without findings.
+        let usual = before.findings.max(1) as f64 / before.operations as f64;
         self.is_lasting && now.rate() >= FACTOR * usual && chance < CHANCE_MAX
     }
 }
