@@ -8,7 +8,6 @@ use std::collections::BTreeSet;
 
 use growler_checker::collections::collect_tree::CollectTree;
 
-use super::reasons::is_undecided_check;
 use crate::files::contents::RecordedRun;
 use crate::verdict::{Choice, Companion, FailedRequests, Limitation, Reason, Results, Verdict};
 
@@ -37,7 +36,7 @@ impl Companion {
         let is_starved =
             coverage.cut.is_some() && results.reasons.iter().any(|one| one.verdict == Verdict::Vacuous);
         let is_only_undecided = results.findings.is_empty()
-            && results.reasons.iter().all(|one| one.verdict == Verdict::Vacuous || is_undecided_check(one));
+            && results.reasons.iter().all(|one| one.verdict == Verdict::Vacuous || one.is_undecided_check());
         let has_tested_little = results.verdict == Verdict::Vacuous
             || (results.verdict == Verdict::Unknown && is_only_undecided && (lacks_calls || is_starved));
         let is_too_small = has_tested_little && !has_failed;

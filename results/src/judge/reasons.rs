@@ -269,14 +269,6 @@ fn undecided_features(changes: &Changes) -> Option<Reason> {
     Some(Reason::new(Verdict::Unknown, text))
 }
 
-/// How the reason for an undecided check begins, and no other reason for `unknown`.
-const UNDECIDED_START: &str = "the check ";
-
-/// Whether the reason is that a check could not decide.
-pub(super) fn is_undecided_check(reason: &Reason) -> bool {
-    reason.verdict == Verdict::Unknown && reason.text.starts_with(UNDECIDED_START)
-}
-
 /// Turns something that prevents a pass into a reason. `None` for a finding, because [`violations`] groups those by name.
 fn reason(obstacle: &Obstacle<'_>) -> Option<Reason> {
     Some(match obstacle {
@@ -290,7 +282,7 @@ fn reason(obstacle: &Obstacle<'_>) -> Option<Reason> {
         Obstacle::Undecided { check, is_partial, why } => {
             let what = if *is_partial { " all of it" } else { "" };
             let why = why.map_or_else(String::new, |why| format!(": {why}"));
-            Reason::new(Verdict::Unknown, format!("{UNDECIDED_START}{check} could not decide{what}{why}"))
+            Reason::new(Verdict::Unknown, format!("the check {check} could not decide{what}{why}"))
         }
         Obstacle::Undiagnosed { name, count: more } => {
             let why = format!("{} more {name} were too many to be named after their causes", count(*more));

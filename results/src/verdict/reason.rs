@@ -29,6 +29,11 @@ impl Reason {
         Self { verdict, anomaly: None, workload: None, text: text.into(), is_after_load: false }
     }
 
+    /// Whether the reason is that a check could not decide. No other reason for `unknown` begins with these words.
+    pub(crate) fn is_undecided_check(&self) -> bool {
+        self.verdict == Verdict::Unknown && self.text.starts_with("the check ")
+    }
+
     /// A failure around the system under test.
     #[must_use]
     pub fn environment(text: impl Into<String>) -> Self {
