@@ -12,7 +12,8 @@
 //!
 //! Within a rule, a periodic call that is not due comes last. Otherwise the goal that is least met for its cost wins, so one round
 //! of the cheap scenarios precedes the pairs, and those precede the long lag and the second round. Among equals, crashes at
-//! disk sites share the time with the other scenarios, which keep their order.
+//! disk sites share the time with the other scenarios, which keep their order. Among the sites of one activity, the kinds of call
+//! take turns.
 
 use std::cmp::Reverse;
 use std::time::Duration;
@@ -26,6 +27,7 @@ use super::pairs::best_gain;
 use super::{Goal, Goals};
 use crate::fault::properties::Property;
 use crate::fault::registry::DEFAULT_FAULTS;
+use crate::scenario::activity::Activity;
 use crate::scenario::catalogue::POWER_LOSS;
 use crate::scenario::combination::Pair;
 
@@ -149,9 +151,34 @@ impl Goals {
         let mut ranked =
             Vec::from_iter(goals.map(|(index, _)| (self.rank(index, &open_pairs, situation), index)));
 
+        let (first, index) = *ranked.iter().min()?;
+        if let Aim::Site(_, activity) = self.all[index].aim {
+            ranked = self.calls_in_turn(ranked, activity, first.tries);
+        }
         let (least, _) = *ranked.iter().min()?;
         ranked.retain(|(rank, _)| *rank == least);
         ranked.choose(rng).map(|(_, index)| *index)
+    }
+
+    /// The sites of this activity that have had at most so many `tries`, each costlier by the tries that its kind of call has had.
+    /// Otherwise the ten syncs of a start would keep its one `create` waiting.
+    fn calls_in_turn(
+        &self,
+        ranked: Vec<(Rank, usize)>,
+        activity: Activity,
+        tries: u32,
+    ) -> Vec<(Rank, usize)> {
+        let call_of = |goal: &Goal| match &goal.aim {
+            Aim::Site(site, during) if *during == activity => Some(site.call),
+            _ => None,
+        };
+        let in_turn = |(rank, index): (Rank, usize)| {
+            let call = call_of(&self.all[index]).filter(|_| rank.tries <= tries)?;
+            let alike = self.all.iter().filter(|goal| call_of(goal) == Some(call));
+            let turns: u32 = alike.map(|goal| goal.tries).sum();
+            Some((Rank { cost: rank.cost.saturating_mul(turns + 1), ..rank }, index))
+        };
+        ranked.into_iter().filter_map(in_turn).collect()
     }
 
     fn rank(&self, index: usize, open_pairs: &[Pair], situation: &Situation<'_>) -> Rank {

@@ -64,6 +64,16 @@ fn the_least_tried_site_is_struck_first_and_then_at_its_other_moment() {
 }
 
 #[test]
+fn many_syncs_of_a_start_do_not_keep_its_other_calls_waiting() {
+    let syncs = ('g'..='z').map(|name| Site::new(DiskCall::Sync, &name.to_string()));
+    let sites = syncs.chain([Site::new(DiskCall::Create, "lock")]).map(|site| (site, Activity::Start));
+    let simulation = Simulation { sites: sites.collect(), ..with_disks(1, "kill,power-loss") };
+
+    let points = points(&simulation.with_time(100 * SECOND).run());
+    assert!(points[0].contains("sync") && points[1].ends_with("create lock"), "{points:?}");
+}
+
+#[test]
 fn many_crashes_have_a_point_and_some_take_all_nodes() {
     for kinds in ["partition,kill,pause,clock,power-loss", "power-loss"] {
         let outcome = with_disks(3, kinds).run();
