@@ -411,8 +411,8 @@ impl BuiltInScenario {
         let is_leaderless = topology == Some(Topology::NoSingleLeader);
         let (needed, cost) = match (self.group, has_leader) {
             (Group::Opening, _) => (1, 2),
-            // The pairs bring it about again, with a background.
-            (Group::Combination, _) if settings.is_thorough() => (1, 2),
+            // Its second round would equal its first. In a thorough run, the pairs bring it about again with a background.
+            (Group::Combination, _) if !settings.is_external => (1, 2),
             (Group::Main | Group::Combination | Group::Further | Group::Isolation, true) => (2, 2),
             (Group::Main | Group::Further, false)
                 if self.needs_failover && is_leaderless && settings.is_thorough() =>

@@ -20,7 +20,7 @@ pub struct ScenarioSettings {
     pub load_start: Duration,
     /// From when on the run ends once it has tested enough. None: it fills its window.
     pub earliest_end: Option<Duration>,
-    /// Whether the further scenarios are left out, so that two rounds take less than a minute.
+    /// Whether the further scenarios are left out, so that the run takes less than a minute.
     pub is_brief: bool,
     /// Whether the user named the kinds of fault. They then share the time, and no other kind is used.
     pub has_named_kinds: bool,
