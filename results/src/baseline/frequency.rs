@@ -27,6 +27,9 @@ const CHANCE_MAX: f64 = 0.001;
 /// The length of a period without faults. A fault's period begins this much early, since it can undo the last writes before it.
 const SLOT_NS: u64 = 100_000_000;
 
+/// A fault takes effect before it is confirmed, on a busy machine by up to this long. Any longer delay is a wait for its moment.
+const CONFIRMATION_NS: u64 = 1_000_000_000;
+
 /// How long after a fault its period lasts, unless the next one begins.
 const RECOVERY_NS: u64 = 1_000_000_000;
 
@@ -233,7 +236,11 @@ fn origins(evaluation: &Evaluation) -> BTreeMap<String, Vec<u64>> {
 /// The periods of the faults, in order. Those that overlap are one.
 fn fault_periods(plan: &Plan) -> Vec<Range<u64>> {
     let faults = plan.faults.iter().filter(|fault| fault.fault != TOLD);
-    let mut windows = Vec::from_iter(faults.filter_map(|fault| fault.window(u64::MAX)));
+    let mut windows = Vec::from_iter(faults.filter_map(|fault| {
+        let (confirmed, healed) = fault.window(u64::MAX)?;
+        let ordered = fault.planned.map_or(confirmed, |[start, _]| start);
+        Some((ordered.clamp(confirmed.saturating_sub(CONFIRMATION_NS), confirmed), healed))
+    }));
     windows.sort_unstable();
 
     let mut periods: Vec<Range<u64>> = Vec::new();
@@ -260,6 +267,7 @@ fn period(faults: &[Range<u64>], ns: u64) -> (bool, u64) {
 
 #[cfg(test)]
 mod tests {
+    use growler_plan::FaultEntry;
     use rand::rngs::ChaCha8Rng;
     use rand::{RngExt, SeedableRng};
 
@@ -307,6 +315,22 @@ mod tests {
             ("losses without faults are added", in_each_fault(2), [in_each_fault(2), all(90)].concat(), true),
         ] {
             assert_eq!(has_risen(&before, &now), expected, "{what}");
+        }
+    }
+
+    #[test]
+    fn the_period_of_a_fault_begins_before_its_confirmation() {
+        let tenth = SECOND / 10;
+        for (what, ordered, expected) in
+            [("at once", 60, 59), ("confirmed late", 54, 53), ("waited for its moment", 20, 49)]
+        {
+            let fault = FaultEntry {
+                planned: Some([ordered * tenth, 7 * SECOND]),
+                actual: Some((6 * SECOND, Some(7 * SECOND))),
+                ..FaultEntry::default()
+            };
+            let periods = fault_periods(&Plan { faults: vec![fault], ..Plan::default() });
+            assert_eq!(period(&periods, 6 * SECOND), (true, expected * tenth), "{what}");
         }
     }
 
