@@ -5,7 +5,7 @@
 //! 2. A goal that uses a neglected kind: one that has yet to take effect, or one that the user added to the default ones and
 //!    that is short of its share of the time.
 //! 3. A long lag or its repetition, once only their time is left.
-//! 4. After the time of one round of the cheap scenarios, an open pair, if pairs have had less than a third of the time.
+//! 4. After one round of the cheap scenarios, an open pair, if pairs have had less than a third of the time.
 //! 5. A disk site that is due, if crashes at sites have had less than a third. Many bugs show only in some crashes at their site.
 //! 6. A goal that is not met.
 //! 7. Once all are met: random scenarios, and in between any goal again.
@@ -31,8 +31,8 @@ use crate::scenario::activity::Activity;
 use crate::scenario::catalogue::POWER_LOSS;
 use crate::scenario::combination::Pair;
 
-/// About how long the scenarios of the first round last.
-const CHEAP_ROUND: Duration = Duration::from_secs(30);
+/// The greatest cost of a scenario of the first round.
+const CHEAP: u32 = 2;
 
 /// The least comes first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -109,7 +109,14 @@ impl Goals {
     }
 
     fn choose_neglected_pair(&self, situation: &Situation<'_>, rng: &mut ChaCha8Rng) -> Option<usize> {
-        let are_neglected = self.spent.total >= CHEAP_ROUND && 3 * self.spent.on_pairs < self.spent.total;
+        let awaits_first_round = |goal: &Goal| {
+            matches!(goal.aim, Aim::BuiltIn(_))
+                && goal.tries == 0
+                && goal.is_open(situation)
+                && goal.aim.demand(situation).cost <= CHEAP
+        };
+        let are_neglected =
+            3 * self.spent.on_pairs < self.spent.total && !self.all.iter().any(awaits_first_round);
         let is_pair = |goal: &Goal| matches!(goal.aim, Aim::Pair(_)) && goal.is_open(situation);
         are_neglected.then(|| self.best(is_pair, situation, rng)).flatten()
     }

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::simulation::{Outcome, SECOND, Simulation};
+use crate::scenario::catalogue::SCENARIOS;
 use crate::scenario::step::{Scenario, Step};
 
 fn with_every_part(seed: u64) -> Simulation {
@@ -87,6 +88,16 @@ fn a_default_run_covers_every_pair_with_one_leader_and_with_none() {
             }
         }
         assert!(["n1", "n2", "n3"].iter().all(|node| has(["partition", node, "behind"])));
+    }
+}
+
+#[test]
+fn the_first_round_precedes_the_pairs_however_long_it_takes() {
+    for election in [SECOND, 5 * SECOND / 2] {
+        let outcome = Simulation { election: Some(election), ..with_every_part(1) }.run();
+        let before_pairs = outcome.scenarios.iter().take_while(|one| !one.name.contains('+'));
+        let names = BTreeSet::from_iter(before_pairs.map(|one| one.name.as_str()));
+        assert!(SCENARIOS.iter().all(|one| names.contains(one.name)), "{election:?}: {names:?}");
     }
 }
 
