@@ -5,15 +5,16 @@
 //! 2. A goal that uses a neglected kind: one that has yet to take effect, or one that the user added to the default ones and
 //!    that is short of its share of the time.
 //! 3. A long lag or its repetition, once only their time is left.
-//! 4. After one round of the cheap scenarios, an open pair, if pairs have had less than a third of the time.
-//! 5. A disk site that is due, if crashes at sites have had less than a third. Many bugs show only in some crashes at their site.
-//! 6. A goal that is not met.
-//! 7. Once all are met: random scenarios, and in between any goal again.
+//! 4. A disk site that is due, if crashes at sites have had less than a third of the time. Many bugs show only in some crashes
+//!    at their site.
+//! 5. A cheap named scenario that has yet to run.
+//! 6. An open pair, if pairs have had less than a third.
+//! 7. A goal that is not met.
+//! 8. Once all are met: random scenarios, and in between any goal again.
 //!
-//! Within a rule, a periodic call that is not due comes last. Otherwise the goal that is least met for its cost wins, so one round
-//! of the cheap scenarios precedes the pairs, and those precede the long lag and the second round. Among equals, crashes at
-//! disk sites share the time with the other scenarios, which keep their order. Among the sites of one activity, the kinds of call
-//! take turns.
+//! Within a rule, a periodic call that is not due comes last. Otherwise the goal that is least met for its cost wins, so the pairs
+//! precede the long lag and the second round. Among equals, crashes at disk sites share the time with the other scenarios, which
+//! keep their order. Among the sites of one activity, the kinds of call take turns.
 
 use std::cmp::Reverse;
 use std::time::Duration;
@@ -68,8 +69,9 @@ impl Goals {
             (!neglected.is_empty()).then(|| self.best(serves_neglected, situation, rng)).flatten();
         of_neglected
             .or_else(|| self.choose_due_lag(situation, rng))
-            .or_else(|| self.choose_neglected_pair(situation, rng))
             .or_else(|| self.choose_neglected_site(situation, rng))
+            .or_else(|| self.choose_from_first_round(situation, rng))
+            .or_else(|| self.choose_neglected_pair(situation, rng))
             .or_else(|| self.best(|goal| goal.is_open(situation), situation, rng))
             .or_else(|| self.choose_surplus(situation, rng))
     }
@@ -108,15 +110,18 @@ impl Goals {
         self.best(|goal| !situation.is_urgent && is_due(goal) && goal.is_open(situation), situation, rng)
     }
 
-    fn choose_neglected_pair(&self, situation: &Situation<'_>, rng: &mut ChaCha8Rng) -> Option<usize> {
-        let awaits_first_round = |goal: &Goal| {
+    fn choose_from_first_round(&self, situation: &Situation<'_>, rng: &mut ChaCha8Rng) -> Option<usize> {
+        let is_waiting = |goal: &Goal| {
             matches!(goal.aim, Aim::BuiltIn(_))
                 && goal.tries == 0
                 && goal.is_open(situation)
                 && goal.aim.demand(situation).cost <= CHEAP
         };
-        let are_neglected =
-            3 * self.spent.on_pairs < self.spent.total && !self.all.iter().any(awaits_first_round);
+        self.best(is_waiting, situation, rng)
+    }
+
+    fn choose_neglected_pair(&self, situation: &Situation<'_>, rng: &mut ChaCha8Rng) -> Option<usize> {
+        let are_neglected = 3 * self.spent.on_pairs < self.spent.total;
         let is_pair = |goal: &Goal| matches!(goal.aim, Aim::Pair(_)) && goal.is_open(situation);
         are_neglected.then(|| self.best(is_pair, situation, rng)).flatten()
     }
