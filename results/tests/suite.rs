@@ -227,6 +227,21 @@ fn a_ci_sees_every_run_and_is_never_greener_than_the_verdict() {
 }
 
 #[test]
+fn only_the_first_case_of_a_row_has_all_of_its_many_notes() {
+    let mut suite = suite(vec![judged_row("a", [Some(Verdict::Pass); 2], None)]);
+    suite.notes.insert("a".to_owned(), (1..=25).map(|n| format!("remark {n}.")).collect());
+    let xml = junit::render(&suite).unwrap();
+
+    let cases = xml.split("<testcase").skip(1).map(|case| case.split("</testcase>").next().unwrap());
+    let [first, second] = cases.collect::<Vec<_>>()[..] else { panic!("{xml}") };
+    assert_eq!([first, second].map(|case| case.matches("remark ").count()), [25, 20]);
+    assert!(
+        second.contains("and 5 more notes in the case of seed 1") && !first.contains("more notes"),
+        "{xml}"
+    );
+}
+
+#[test]
 fn a_pass_is_a_table_without_reasons() {
     let suite = suite(vec![measured_row(3, "strict", 2, 2), measured_row(3, "strict", 3, 3)]);
     let lines = Summary::of_suite(&suite, &SuiteRuns::default()).lines(Layout::default());

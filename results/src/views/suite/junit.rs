@@ -14,9 +14,13 @@ use crate::files::suite::{Row, Run, SuiteFile};
 use crate::files::test_file::rerun_line;
 use crate::text::escape::xml_text;
 use crate::text::visible::visible;
+use crate::text::words::counted;
 use crate::verdict::Verdict;
 use crate::views::render::junit::{class_name, finding_lines, skipped, text, verdict_status, xml};
 use crate::views::summary::data::Summary;
+
+/// The most notes of a row that each of its cases repeats. Every seed may add notes, so only the first case has all.
+const REPEATED_NOTES_MAX: usize = 20;
 
 /// Renders the JUnit file from `suite.json` alone, without the runs' findings. Characters that are invalid in XML are
 /// escaped.
@@ -47,10 +51,15 @@ fn cases(suite: &SuiteFile, runs: &SuiteRuns, summary: &Summary) -> TestSuite {
     // A stored audit may mark a finding as known although its run does not.
     let fails_command = |kind: &str| summary.failing().any(|finding| finding.kind == kind);
     for row in &suite.rows {
-        let notes = suite.notes_of(row);
-        for run in &row.runs {
+        let mut notes = suite.notes_of(row);
+        for (position, run) in row.runs.iter().enumerate() {
             let failing = runs.failing(row, run);
             let mut case = case(suite, row, run, &notes);
+            if position == 0 && notes.len() > REPEATED_NOTES_MAX {
+                let more = counted(notes.len() - REPEATED_NOTES_MAX, "more note");
+                notes.truncate(REPEATED_NOTES_MAX);
+                notes.push(format!("… and {more} in the case of seed {}", run.seed));
+            }
             if let Some(first) = failing.iter().find(|finding| fails_command(&finding.kind)) {
                 case.status.set_message(visible(&first.heading()).as_ref());
             }
