@@ -50,8 +50,12 @@ fn fake(seed: u64, rate: fn(&Candidate) -> f64) -> Fake {
     }
 }
 
-/// Faults `0` to `27`, in overlapping pairs, one pair every four seconds.
 fn original() -> Candidate {
+    with_faults(28)
+}
+
+/// So many faults, named from `0`, in overlapping pairs, one pair every four seconds.
+fn with_faults(count: u64) -> Candidate {
     let fault = |n: u64| {
         let start = (1 + n / 2 * 4) * SECOND + n % 2 * SECOND / 2;
         FaultEntry {
@@ -61,9 +65,9 @@ fn original() -> Candidate {
         }
     };
     Candidate {
-        faults: (0..28).map(fault).collect(),
+        faults: (0..count).map(fault).collect(),
         scenarios: Vec::new(),
-        time: Duration::from_secs(60),
+        time: Duration::from_secs(2 * count + 4),
         clients: 24,
         keys: 32,
     }
@@ -90,6 +94,21 @@ fn a_flaky_failure_shrinks_to_its_two_distant_faults() {
         exact += u32::from(names(&best) == ["5", "20"] && best.time.as_secs() <= 10);
     }
     assert!(exact >= 43, "{exact} of 50");
+}
+
+#[test]
+fn ten_times_the_faults_take_at_most_three_times_the_runs() {
+    let [usual, larger] = [30, 300].map(|count| {
+        let mut original = with_faults(count);
+        let [early, late] = [count / 5, count * 3 / 4].map(|at| usize::try_from(at).unwrap());
+        original.faults[early].fault = "early".to_owned();
+        original.faults[late].fault = "late".to_owned();
+        let mut oracle = fake(1, |candidate| needs(candidate, &["early", "late"]));
+        let shrunk = shrink(&original, &[original.faults[late].due()[1]], LIMITS, &mut oracle);
+        assert_eq!((names(&shrunk.best.unwrap()), shrunk.stop), (vec!["early", "late"], Stop::Finished));
+        u32::MAX - oracle.patience
+    });
+    assert!(larger <= 3 * usual, "{usual} and {larger} runs");
 }
 
 #[test]
