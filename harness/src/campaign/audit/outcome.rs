@@ -44,6 +44,8 @@ pub(super) struct Finding<'a> {
     /// For a finding of `api`, the features of the request at fault.
     pub(super) features: Vec<&'static str>,
     pub(super) attribution: Attribution,
+    /// For a regression, its attribution among the regressions alone.
+    among_regressions: Option<Attribution>,
     /// How it compares with the baseline.
     pub(super) status: Option<BaselineStatus>,
 }
@@ -52,6 +54,12 @@ impl Finding<'_> {
     /// Whether the baseline keeps it from failing the audit.
     pub(super) fn is_known(&self) -> bool {
         self.status.is_some_and(|status| status != BaselineStatus::New)
+    }
+
+    /// The attribution by which the list of causes files it. A regression is listed as a side effect only of another
+    /// regression, since the known defects did not have that effect when the baseline was recorded.
+    pub(super) fn listing(&self) -> &Attribution {
+        self.among_regressions.as_ref().filter(|_| self.attribution.side_effect).unwrap_or(&self.attribution)
     }
 }
 
@@ -225,6 +233,10 @@ pub(super) fn label(results: &Results) -> Option<&'static str> {
 pub(super) fn findings(outcomes: &[Outcome]) -> Vec<Finding<'_>> {
     let all = outcomes.iter().flat_map(|outcome| outcome.evidence.iter().map(move |one| (outcome, one)));
     let evidence: Vec<_> = all.clone().map(|(_, (_, evidence))| evidence.clone()).collect();
+    let is_new = |finding: &finding::Finding| finding.baseline == Some(BaselineStatus::New);
+    let regressions = all.clone().filter(|(_, (finding, _))| is_new(finding));
+    let regressions: Vec<_> = regressions.map(|(_, (_, evidence))| evidence.clone()).collect();
+    let mut among_regressions = attribute(&regressions).into_iter();
     all.zip(attribute(&evidence))
         .map(|((outcome, (finding, evidence)), attribution)| Finding {
             workload: outcome.guarantee.workload,
@@ -232,6 +244,7 @@ pub(super) fn findings(outcomes: &[Outcome]) -> Vec<Finding<'_>> {
             explanation: &finding.anomaly.explanation,
             features: evidence.request_features(),
             attribution,
+            among_regressions: if is_new(finding) { among_regressions.next() } else { None },
             status: finding.baseline,
         })
         .collect()

@@ -95,7 +95,7 @@ pub(super) fn reasons(rows: &[Asked], counts_as: impl Fn(&Asked) -> Verdict) -> 
 pub(super) fn causes(findings: &[Finding<'_>], rows: &[Asked]) -> Vec<CauseGroup> {
     let mut by_cause: BTreeMap<Cause, Vec<&Finding<'_>>> = BTreeMap::new();
     for finding in findings {
-        by_cause.entry(finding.attribution.cause).or_default().push(finding);
+        by_cause.entry(finding.listing().cause).or_default().push(finding);
     }
     let mut by_cause = Vec::from_iter(by_cause);
     // What one client can provoke is to be fixed first. A gate leads with its worst regression instead.
@@ -108,9 +108,11 @@ pub(super) fn causes(findings: &[Finding<'_>], rows: &[Asked]) -> Vec<CauseGroup
 }
 
 fn group(cause: Cause, findings: &[&Finding<'_>], rows: &[Asked]) -> CauseGroup {
+    let is_proven = findings.iter().any(|finding| !finding.attribution.side_effect);
+    let doubt = if is_proven { "" } else { ", or a known defect has a new effect" };
     let mut group = CauseGroup {
         cause: cause.name().to_owned(),
-        summary: cause.summary().to_owned(),
+        summary: format!("{}{doubt}", cause.summary()),
         known: findings.iter().all(|finding| finding.is_known()),
         ..CauseGroup::default()
     };
@@ -123,7 +125,7 @@ fn group(cause: Cause, findings: &[&Finding<'_>], rows: &[Asked]) -> CauseGroup 
     }
     let mut counts: BTreeMap<_, FindingCount> = BTreeMap::new();
     for finding in findings {
-        let side_effect = finding.attribution.side_effect;
+        let side_effect = finding.listing().side_effect;
         let entry = counts
             .entry((finding.name, finding.workload, side_effect, &finding.features, finding.status))
             .or_default();

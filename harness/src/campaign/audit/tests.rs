@@ -3,6 +3,7 @@
 use growler_checker::api::{Feature, Kind};
 use growler_checker::finding::Facts;
 use growler_checker::finding::facts::api::ApiFacts;
+use growler_results::Results;
 use growler_results::baseline::Changes;
 use growler_results::files::audit::Answer;
 use growler_results::files::audit::Answer::{Broken, Kept, NotOffered, NotShown};
@@ -122,6 +123,15 @@ impl Runs {
         results["checks"]["api"] = json!({"valid": true, "anomalies": [], "stats": {"features": {"ADD": 7}}});
         std::fs::write(path, results.to_string()).unwrap();
         runs
+    }
+
+    /// Gives the only finding of a run this status against a baseline.
+    fn compared(self, workload: &str, status: &str) -> Self {
+        let path = self.directory.path().join(workload).join("results.json");
+        let results: Results = serde_json::from_slice(&std::fs::read(path).unwrap()).unwrap();
+        let mut finding = json!(results.findings[0]);
+        finding["baseline"] = status.into();
+        self.with_results(workload, json!({"findings": [finding]})).gated(workload, true)
     }
 
     /// The audit, after asserting that every output agrees with its verdict.
@@ -345,6 +355,26 @@ fn a_defect_of_one_client_comes_first_and_is_not_called_a_race() {
             "{report}"
         );
     }
+}
+
+#[test]
+fn a_regression_is_listed_as_a_side_effect_only_of_another_regression() {
+    let audit = |of_api| {
+        let runs = Runs::new().mismatched(ADD).found("counter", "lost-increment", "UpdateItem");
+        runs.compared("api", of_api).compared("counter", "new").audit()
+    };
+
+    let beside_known = audit("known");
+    let [regression, known] = &beside_known.causes[..] else { panic!("{:?}", beside_known.causes) };
+    assert_eq!(regression.summary, "Increments are not atomic, or a known defect has a new effect");
+    assert_eq!((known.cause.as_str(), known.known, regression.known), ("requests", true, false));
+    assert!(!beside_known.page().unwrap().contains("possible side effects"));
+    assert_eq!((rows(&beside_known, Broken), rows(&beside_known, NotShown)), (vec!["api"], vec!["counter"]));
+
+    let beside_new = audit("new");
+    let [cause] = &beside_new.causes[..] else { panic!("{:?}", beside_new.causes) };
+    assert_eq!(cause.summary, "Requests have wrong results even with one client");
+    assert!(cause.findings.iter().all(|finding| finding.side_effect == (finding.workload == "counter")));
 }
 
 #[test]
