@@ -62,6 +62,29 @@ fn a_replayed_failure_shrinks_to_a_command_without_its_needless_fault() {
 }
 
 #[test]
+fn a_replay_looks_for_the_first_anomaly_of_the_summary_that_is_not_allowed() {
+    let home = tempfile::tempdir().unwrap();
+    let run = recorded(home.path(), FAILING, &json!([]));
+    let anomaly = |name: &str, op: u64| json!({"type": name, "ops": [op], "explanation": ""});
+    let anomalies = [anomaly("lost-write", 0), anomaly("stale-read", 2), anomaly("stale-read", 4)];
+    let checks = json!({"linearizability": {"valid": false, "anomalies": anomalies, "stats": {}}});
+    let stats = json!({"ops": 3, "ok": 3, "fail": 0, "info": 0});
+    let results = json!({"verdict": "violation", "valid": false, "checks": checks, "stats": stats});
+    fs::write(run.join("results.json"), results.to_string()).unwrap();
+    let tracked = || {
+        let output = run_in(home.path(), "replay old --dry-run --json");
+        assert_eq!(code(output.status), 0, "{}", stderr(&output));
+        serde_json::from_slice::<Value>(&output.stdout).unwrap()["anomaly"].clone()
+    };
+    assert_eq!(tracked(), "lost-write");
+
+    let mut test = json(&run.join("test.json"));
+    test["options"] = json!({"allow": ["lost-write"]});
+    fs::write(run.join("test.json"), test.to_string()).unwrap();
+    assert_eq!(tracked(), "stale-read");
+}
+
+#[test]
 fn a_fixed_bug_is_good_for_bisect_and_cannot_be_shrunk() {
     let home = tempfile::tempdir().unwrap();
     recorded(home.path(), FAILING, &json!([]));

@@ -2,7 +2,6 @@
 //!
 //! A run directory may come from anybody. Its consent to remote endpoints is dropped, and its commands need new consent.
 
-use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -42,7 +41,7 @@ pub(crate) struct Source {
     #[arg(value_name = "RUN")]
     pub(crate) run: PathBuf,
 
-    /// The anomaly to look for [default: the one that the run was shrunk for, or else its most frequent one]
+    /// The anomaly to look for [default: the one that the run was shrunk for, or else the first in its summary]
     #[arg(long, value_name = "NAME")]
     pub(crate) anomaly: Option<String>,
 
@@ -199,7 +198,7 @@ impl Original {
             keys: spec.load.keys,
         };
         let shrunk = FailureRate::read(folder.path()).map(|rate| rate.anomaly);
-        let anomaly = source.anomaly.clone().or(shrunk).or_else(|| most_frequent(results.as_ref()?, &test));
+        let anomaly = source.anomaly.clone().or(shrunk).or_else(|| first_anomaly(results.as_ref()?, &test));
         let has_plan = plan.is_some();
         Ok(Self {
             folder,
@@ -444,16 +443,11 @@ fn faults(plan: &StoredPlan, main_start_ns: u64) -> Vec<FaultEntry> {
     select(&plan.faults, &order).into_iter().map(planned).collect()
 }
 
-/// The most frequent anomaly that was not allowed: it is the likeliest to show again.
-fn most_frequent(results: &Results, test: &TestFile) -> Option<String> {
+/// The first anomaly of the run's summary that neither `--allow` nor the baseline accepts.
+fn first_anomaly(results: &Results, test: &TestFile) -> Option<String> {
     let allowed = recorded_expectations(test, results).allow;
-    let mut counts: BTreeMap<&str, usize> = BTreeMap::new();
-    let all = results.of_each_workload().flat_map(anomalies);
-    for found in all.filter(|found| !allowed.iter().any(|name| admits(name, &found.kind))) {
-        *counts.entry(&found.kind).or_default() += 1;
-    }
-    if results.baseline.is_some() {
-        counts.retain(|name, _| !results.allowed.iter().any(|known| known == name));
-    }
-    counts.into_iter().max_by_key(|(_, count)| *count).map(|(name, _)| name.to_owned())
+    let is_known =
+        |name: &str| results.baseline.is_some() && results.allowed.iter().any(|known| known == name);
+    let mut names = results.all_findings().into_iter().map(|(_, finding)| finding.name());
+    names.find(|name| !is_known(name) && !allowed.iter().any(|one| admits(one, name))).map(str::to_owned)
 }
