@@ -405,14 +405,20 @@ impl BuiltInScenario {
         self.is_main() || matches!(self.group, Group::Further | Group::Isolation)
     }
 
+    /// Whether its second round differs from its first.
+    fn varies(&self, settings: &ScenarioSettings) -> bool {
+        self.example(settings) != self.scenario(settings, 1, true, &settings.request.nodes)
+    }
+
     pub(super) fn demand(&self, topology: Option<Topology>, settings: &ScenarioSettings) -> Demand {
         let is_brief = settings.is_brief;
         let has_leader = may_have_one_leader(topology);
         let is_leaderless = topology == Some(Topology::NoSingleLeader);
         let (needed, cost) = match (self.group, has_leader) {
             (Group::Opening, _) => (1, 2),
-            // Its second round would equal its first. In a thorough run, the pairs bring it about again with a background.
-            (Group::Combination, _) if !settings.is_external => (1, 2),
+            // The pairs bring it about again, with a background.
+            (Group::Combination, _) if settings.is_thorough() => (1, 2),
+            (Group::Main | Group::Combination, true) if is_brief && !self.varies(settings) => (1, 2),
             (Group::Main | Group::Combination | Group::Further | Group::Isolation, true) => (2, 2),
             (Group::Main | Group::Further, false)
                 if self.needs_failover && is_leaderless && settings.is_thorough() =>

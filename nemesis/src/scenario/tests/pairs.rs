@@ -138,6 +138,18 @@ fn external_nodes_and_brief_runs_get_no_combination() {
 }
 
 #[test]
+fn a_brief_run_repeats_only_the_scenarios_whose_second_round_differs() {
+    let mut simulation = Simulation::new(3, 1).with_kinds("partition,kill,pause,clock");
+    (simulation.settings.is_brief, simulation.settings.earliest_end) = (true, Some(SECOND));
+    let outcome = simulation.run();
+
+    for one in SCENARIOS.iter().filter(|one| one.is_main()) {
+        let varies = ["old-leader-returns", "lagging-follower-leads"].contains(&one.name);
+        assert_eq!(outcome.completed(one.name).count(), 1 + usize::from(varies), "{}", one.name);
+    }
+}
+
+#[test]
 fn an_optional_kind_without_effect_is_dropped() {
     for kind in ["clock", "power-loss"] {
         let mut simulation = Simulation { void_kind: kind, ..with_every_part(1) };
