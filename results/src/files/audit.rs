@@ -208,7 +208,7 @@ pub struct FindingCount {
     pub workload: String,
     /// The number of these anomalies that the run's `results.json` lists.
     pub count: u64,
-    /// Whether they may be mere side effects of the cause, and so do not count as violating a guarantee.
+    /// Whether they may be mere side effects of the cause. The cause's `breaks` has the guarantees that it violates.
     pub side_effect: bool,
     /// The explanation of the first one.
     pub example: String,

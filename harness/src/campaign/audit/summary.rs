@@ -108,8 +108,9 @@ pub(super) fn causes(findings: &[Finding<'_>], rows: &[Asked]) -> Vec<CauseGroup
 }
 
 fn group(cause: Cause, findings: &[&Finding<'_>], rows: &[Asked]) -> CauseGroup {
-    let is_proven = findings.iter().any(|finding| !finding.attribution.side_effect);
-    let doubt = if is_proven { "" } else { ", or a known defect has a new effect" };
+    let has_doubtful = findings.iter().any(|one| one.attribution.side_effect && !one.listing().side_effect);
+    let has_proven = findings.iter().any(|one| !one.is_known() && !one.attribution.side_effect);
+    let doubt = if has_doubtful && !has_proven { ", or a known defect has a new effect" } else { "" };
     let mut group = CauseGroup {
         cause: cause.name().to_owned(),
         summary: format!("{}{doubt}", cause.summary()),

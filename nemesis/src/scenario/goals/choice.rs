@@ -7,7 +7,7 @@
 //! 3. A long lag or its repetition, once only their time is left.
 //! 4. A disk site that is due, if crashes at sites have had less than a third of the time. Many bugs show only in some crashes
 //!    at their site.
-//! 5. A cheap named scenario that has yet to run.
+//! 5. A cheap scenario of the catalogue that has yet to run.
 //! 6. An open pair, if pairs have had less than a third.
 //! 7. A goal that is not met.
 //! 8. Once all are met: random scenarios, and in between any goal again.

@@ -52,13 +52,15 @@ fn cases(suite: &SuiteFile, runs: &SuiteRuns, summary: &Summary) -> TestSuite {
     let fails_command = |kind: &str| summary.failing().any(|finding| finding.kind == kind);
     for row in &suite.rows {
         let mut notes = suite.notes_of(row);
+        // The last notes are the commands that rerun a case, which every failing case needs.
+        let reruns_start = notes.len() - suite.baselines.reruns(&row.name).len();
         for (position, run) in row.runs.iter().enumerate() {
             let failing = runs.failing(row, run);
             let mut case = case(suite, row, run, &notes);
-            if position == 0 && notes.len() > REPEATED_NOTES_MAX {
-                let more = counted(notes.len() - REPEATED_NOTES_MAX, "more note");
-                notes.truncate(REPEATED_NOTES_MAX);
-                notes.push(format!("… and {more} in the case of seed {}", run.seed));
+            if position == 0 && reruns_start > REPEATED_NOTES_MAX {
+                let more = counted(reruns_start - REPEATED_NOTES_MAX, "more note");
+                let pointer = format!("… and {more} in the case of seed {}", run.seed);
+                notes.splice(REPEATED_NOTES_MAX..reruns_start, [pointer]);
             }
             if let Some(first) = failing.iter().find(|finding| fails_command(&finding.kind)) {
                 case.status.set_message(visible(&first.heading()).as_ref());
