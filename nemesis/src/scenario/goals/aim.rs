@@ -428,11 +428,12 @@ fn site_demand(site: &Site, activity: Activity, sites: &CrashSites) -> Demand {
         _ => true,
     };
     let is_slow = matches!(activity, Activity::CatchUp | Activity::Election | Activity::Start);
-    let commits = matches!(site.call, DiskCall::Rename | DiskCall::Sync);
+    // These commit something, or leave an empty file.
+    let is_telling = matches!(site.call, DiskCall::Create | DiskCall::Rename | DiskCall::Sync);
     let is_further = activity != Activity::Service && (is_of_load || sites.strikes(site) > 0);
     Demand {
         needed: u32::from(is_needed),
-        cost: 2 + u32::from(is_slow && !commits) + 2 * u32::from(is_further),
+        cost: 2 + u32::from(is_slow && !is_telling) + 2 * u32::from(is_further),
     }
 }
 

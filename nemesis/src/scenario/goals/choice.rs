@@ -8,7 +8,7 @@
 //! 4. A disk site that is due, if crashes at sites have had less than a third of the time. Many bugs show only in some crashes
 //!    at their site.
 //! 5. A cheap scenario of the catalogue that has yet to run.
-//! 6. An open pair, if pairs have had less than a third.
+//! 6. After half a minute, an open pair, if pairs have had less than a third.
 //! 7. A goal that is not met.
 //! 8. Once all are met: random scenarios, and in between any goal again.
 //!
@@ -31,9 +31,10 @@ use crate::fault::registry::DEFAULT_FAULTS;
 use crate::scenario::activity::Activity;
 use crate::scenario::catalogue::POWER_LOSS;
 use crate::scenario::combination::Pair;
+use crate::scenario::topology::may_have_one_leader;
 
-/// The greatest cost of a scenario of the first round.
-const CHEAP: u32 = 2;
+/// Pairs get no share of a run that is shorter than this, whose time the disk sites need.
+const PAIRS_AFTER: Duration = Duration::from_secs(30);
 
 /// The least comes first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -111,17 +112,19 @@ impl Goals {
     }
 
     fn choose_from_first_round(&self, situation: &Situation<'_>, rng: &mut ChaCha8Rng) -> Option<usize> {
+        // Without a single leader, the scenarios that depose one find little, and would keep the pairs waiting.
+        let cheap = if may_have_one_leader(situation.topology) { 2 } else { 1 };
         let is_waiting = |goal: &Goal| {
             matches!(goal.aim, Aim::BuiltIn(_))
                 && goal.tries == 0
                 && goal.is_open(situation)
-                && goal.aim.demand(situation).cost <= CHEAP
+                && goal.aim.demand(situation).cost <= cheap
         };
         self.best(is_waiting, situation, rng)
     }
 
     fn choose_neglected_pair(&self, situation: &Situation<'_>, rng: &mut ChaCha8Rng) -> Option<usize> {
-        let are_neglected = 3 * self.spent.on_pairs < self.spent.total;
+        let are_neglected = self.spent.total >= PAIRS_AFTER && 3 * self.spent.on_pairs < self.spent.total;
         let is_pair = |goal: &Goal| matches!(goal.aim, Aim::Pair(_)) && goal.is_open(situation);
         are_neglected.then(|| self.best(is_pair, situation, rng)).flatten()
     }
@@ -173,7 +176,7 @@ impl Goals {
     }
 
     /// The sites of this activity that have had at most so many `tries`, each costlier by the tries that its kind of call has had.
-    /// Otherwise the ten syncs of a start would keep its one `create` waiting.
+    /// Otherwise the ten syncs of a start would keep its one `truncate` waiting.
     fn calls_in_turn(
         &self,
         ranked: Vec<(Rank, usize)>,

@@ -66,11 +66,14 @@ fn the_least_tried_site_is_struck_first_and_then_at_its_other_moment() {
 #[test]
 fn many_syncs_of_a_start_do_not_keep_its_other_calls_waiting() {
     let syncs = ('g'..='z').map(|name| Site::new(DiskCall::Sync, &name.to_string()));
-    let sites = syncs.chain([Site::new(DiskCall::Create, "lock")]).map(|site| (site, Activity::Start));
+    let sites = syncs
+        .chain([DiskCall::Truncate, DiskCall::Create].map(|call| Site::new(call, "lock")))
+        .map(|site| (site, Activity::Start));
     let simulation = Simulation { sites: sites.collect(), ..with_disks(1, "kill,power-loss") };
 
     let points = points(&simulation.with_time(100 * SECOND).run());
-    assert!(points[0].contains("sync") && points[1].ends_with("create lock"), "{points:?}");
+    let calls = Vec::from_iter(points[..4].iter().filter_map(|point| point.split(' ').nth(1)));
+    assert_eq!(calls, ["create", "sync", "truncate", "sync"]);
 }
 
 #[test]
