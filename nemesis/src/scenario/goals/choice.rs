@@ -163,16 +163,16 @@ impl Goals {
                 && (has_time_to_repeat || goal.aim != Aim::CrashesAfterLongLag)
         });
         let open_pairs = self.open_pairs();
-        let mut ranked =
+        let ranked =
             Vec::from_iter(goals.map(|(index, _)| (self.rank(index, &open_pairs, situation), index)));
 
-        let (first, index) = *ranked.iter().min()?;
-        if let Aim::Site(_, activity) = self.all[index].aim {
-            ranked = self.calls_in_turn(ranked, activity, first.tries);
+        let index = any_of_least(&ranked, rng)?;
+        match self.all[index] {
+            Goal { aim: Aim::Site(_, activity), tries, .. } => {
+                any_of_least(&self.calls_in_turn(ranked, activity, tries), rng)
+            }
+            _ => Some(index),
         }
-        let (least, _) = *ranked.iter().min()?;
-        ranked.retain(|(rank, _)| *rank == least);
-        ranked.choose(rng).map(|(_, index)| *index)
     }
 
     /// The sites of this activity that have had at most so many `tries`, each costlier by the tries that its kind of call has had.
@@ -222,4 +222,11 @@ impl Goals {
             _ => rank,
         }
     }
+}
+
+/// The index of a random one of the goals with the least rank.
+fn any_of_least(ranked: &[(Rank, usize)], rng: &mut ChaCha8Rng) -> Option<usize> {
+    let (least, _) = ranked.iter().min()?;
+    let equals = Vec::from_iter(ranked.iter().filter(|(rank, _)| rank == least));
+    equals.choose(rng).map(|(_, index)| *index)
 }

@@ -73,7 +73,7 @@ fn many_syncs_of_a_start_do_not_keep_its_other_calls_waiting() {
 
     let points = points(&simulation.with_time(100 * SECOND).run());
     let calls = Vec::from_iter(points[..4].iter().filter_map(|point| point.split(' ').nth(1)));
-    assert_eq!(calls, ["create", "sync", "truncate", "sync"]);
+    assert_eq!(calls, ["sync", "create", "truncate", "sync"]);
 }
 
 #[test]
@@ -148,7 +148,7 @@ fn one_wait_in_vain_gives_up_on_all_sites_that_did_not_recur() {
 fn a_crash_repeats_the_activity_that_makes_its_call() {
     for (activity, name, expected) in [
         (Activity::Maintenance, "crash-at-disk-call", "wait with maintenance; kill at rename epoch"),
-        (Activity::Start, "crash-in-recovery", "kill all; heal kill; kill all at rename epoch"),
+        (Activity::Start, "crash-in-recovery", "kill leader; heal kill; kill lagging at rename epoch"),
         (
             Activity::Election,
             "crash-in-election",
@@ -169,7 +169,7 @@ fn a_crash_repeats_the_activity_that_makes_its_call() {
         assert_eq!(steps.replace(" before ", " at ").replace(" after ", " at "), expected);
 
         let is_slow = matches!(activity, Activity::Election | Activity::CatchUp);
-        assert_eq!(points(&outcome)[0].starts_with("after"), is_slow, "{name}");
+        assert_eq!(steps.contains(" after "), is_slow, "{name}");
         assert!(
             outcome.goal(&format!("a crash at `rename epoch`{}", activity.phrase())).reached > 0,
             "{name}"
