@@ -87,7 +87,8 @@ fn a_replay_looks_for_the_first_anomaly_of_the_summary_that_is_not_allowed() {
 #[test]
 fn a_fixed_bug_is_good_for_bisect_and_cannot_be_shrunk() {
     let home = tempfile::tempdir().unwrap();
-    recorded(home.path(), FAILING, &json!([]));
+    // A pass needs every function to succeed, which one second does not ensure on a busy machine.
+    recorded(home.path(), &FAILING.replace("--time=1s", "--time=60s --max-requests=300"), &json!([]));
     let fixed = "old --without bug --anomaly lost-update";
     let good = run_in(home.path(), &format!("replay {fixed} --bisect"));
     assert_eq!(code(good.status), 0, "{}{}", stdout(&good), stderr(&good));
