@@ -69,18 +69,18 @@ class ManyRegisters(Object):
 class Kv(Object):
     """The fault is a stale read."""
 
-    def __init__(self, operations: int, seed: int, shape: Shape) -> None:
+    def __init__(self, operations: int, seed: int, shape: Shape, keys: int = 4) -> None:
         super().__init__(operations, seed, shape)
-        self.versions = {str(key): [""] for key in range(4)}
+        self.versions = {str(key): [""] for key in range(keys)}
 
     def request(self, client: int) -> Event:
         f = ("get", "get", "put", "append")[self.below(4)]
-        return {"f": f, "key": str(self.below(4)), "value": None if f == "get" else f"<{self.now}>"}
+        return {"f": f, "key": str(self.below(len(self.versions))), "value": None if f == "get" else f"<{self.now}>"}
 
     def apply(self, request: Event) -> Event:
         versions = self.versions[request["key"]]
         if request["f"] == "get":
-            return {"value": versions[-25 if self.fault() else -1]}
+            return {"value": versions[-25 if len(versions) > 25 and self.fault() else -1]}
         versions.append((versions[-1] if request["f"] == "append" else "") + request["value"])
         return {}
 
