@@ -66,9 +66,9 @@ ROWS = [
     Row("unique-ids", "linearizable", objects.UniqueIds),
     Row("mutex", "linearizable", objects.Mutex),
     Row("leased-mutex", "linearizable", objects.LeasedMutex),
-    Row("bank", "strict-serializable", transactional.Bank),
-    Row("bank", "dynamodb-region", transactional.Bank),
-    Row("bank", "serializable", transactional.Bank, faulty=transactional.TornBank),
+    Row("bank", "strict-serializable", transactional.Bank, exponential=("clients",)),
+    Row("bank", "dynamodb-region", transactional.Bank, exponential=("clients",)),
+    Row("bank", "serializable", transactional.Bank, faulty=transactional.TornBank, exponential=("clients",)),
     Row("list-append", "strict-serializable", transactional.Lists),
     Row("list-append", "serializable", transactional.Lists, faulty=transactional.LossyLists),
     Row("list-append", "snapshot-isolation", transactional.Lists, faulty=transactional.LossyLists),
@@ -81,7 +81,7 @@ ROWS = [
     Row("global-table", "dynamodb-global", replicated.GlobalItem, "one key"),
     Row("restore", "dynamodb-region", replicated.Restores),
     Row("api", "dynamodb-region", objects.OwnTables),
-    Row("api-concurrent", "linearizable", objects.Items),
+    Row("api-concurrent", "linearizable", objects.Items, exponential=("clients",)),
 ]
 
 

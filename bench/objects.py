@@ -264,19 +264,21 @@ class UniqueIds(Object):
 
 
 class Items(Object):
-    """DynamoDB's PutItem and GetItem on ten items of a table. The fault is a read that misses an item."""
+    """DynamoDB's PutItem and GetItem on ten items at a time. The fault is a read that misses an item."""
 
     def __init__(self, operations: int, seed: int, shape: Shape) -> None:
         super().__init__(operations, seed, shape)
         self.tables: set[str] = set()
         self.items: dict[tuple[str, str], list[Event]] = {}
+        # The items that had an indeterminate operation.
+        self.unknown: set[tuple[str, str]] = set()
 
     def place(self, client: int, item: str) -> tuple[str, str]:
         """The table, and the key of the events."""
         return "items", item
 
     def request(self, client: int) -> Event:
-        item = f"i{self.below(10)}"
+        item = f"i{self.now // 200 + self.below(10)}"
         table, key = self.place(client, item)
         target = {"table": table, "key": {"pk": {"S": item}}}
         if table not in self.tables:
@@ -292,11 +294,17 @@ class Items(Object):
         [call] = request["value"]["request"]["call"].values()
         if request["f"] == "CreateTable":
             return {"value": {}}
-        versions = self.items.setdefault((call["table"], call["key"]["pk"]["S"]), [{}])
+        item = call["table"], call["key"]["pk"]["S"]
+        versions = self.items.setdefault(item, [{}])
         if request["f"] == "GetItem":
-            return {"value": versions[0 if len(versions) > 1 and self.fault() else -1]}
+            return {"value": versions[0 if len(versions) > 1 and item not in self.unknown and self.fault() else -1]}
         versions.append({"Item": {**call["key"], **call["change"]["put"]}})
         return {"value": {}}
+
+    def completed(self, client: int, completion: Event) -> None:
+        if completion["type"] == "info":
+            [call] = completion["value"]["request"]["call"].values()
+            self.unknown.add((call["table"], call["key"]["pk"]["S"]))
 
 
 class OwnTables(Items):
