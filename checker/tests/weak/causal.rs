@@ -153,8 +153,8 @@ fn a_value_with_two_writers_leads_to_no_cause() {
 fn a_chain_of_many_sessions_needs_little_memory_and_still_carries_its_cause() {
     let mut history = number(HistoryBuilder::new().on("a").write(0, 1), 1).on("b");
     for session in 0..3000 {
-        history = number(history.write(session, session + 1), session + 1);
-        history = number(history.read(session + 1, session + 1), session + 1);
+        history = number(history.write(session, session + 1), session as i64 + 1);
+        history = number(history.read(session + 1, session + 1), session as i64 + 1);
     }
     let report = |history: HistoryBuilder| {
         Causal::default().report(&history.events(), &Budget { bytes: 10_000, ..Budget::default() }).valid
