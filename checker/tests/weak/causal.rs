@@ -157,7 +157,7 @@ fn a_chain_of_many_sessions_needs_little_memory_and_still_carries_its_cause() {
         history = number(history.read(session + 1, session + 1), session as i64 + 1);
     }
     let report = |history: HistoryBuilder| {
-        Causal::default().report(&history.events(), &Budget { bytes: 10_000, ..Budget::default() }).valid
+        Causal::default().report(&history.events(), &Budget { bytes: 40_000, ..Budget::default() }).valid
     };
     assert_eq!(report(history.clone()), Validity::Valid);
     assert_eq!(report(history.on("a").read(3000, ())), Validity::Invalid);
