@@ -177,17 +177,17 @@ fn the_conflicts_are_those_of_their_definition() {
 
 #[test]
 fn the_check_agrees_with_the_oracle() {
-    agrees_with_the_oracle(0.6, 10);
+    agrees_with_the_oracle(15_000, 0.6, 10);
 }
 
 #[test]
 fn the_check_agrees_with_the_oracle_on_many_indeterminate_deletes() {
-    agrees_with_the_oracle(0.4, 5);
+    agrees_with_the_oracle(20_000, 0.4, 5);
 }
 
-fn agrees_with_the_oracle(puts: f64, fates: usize) {
+fn agrees_with_the_oracle(histories: u64, puts: f64, fates: usize) {
     let (mut counts, mut found) = ([0; 2], String::new());
-    for seed in 0..sample(15_000) {
+    for seed in 0..sample(histories) {
         let rng = &mut ChaCha8Rng::seed_from_u64(seed);
         let mut ops = simulate(rng, puts, fates);
         assert_eq!(check("global-table", &events(&ops)).valid, Validity::Valid, "seed {seed}: {ops:#?}");
