@@ -66,44 +66,36 @@ pub(super) fn find(jobs: &[Job<SetOp>], most: u64) -> (bool, u64) {
 fn tasks(jobs: &[Job<SetOp>]) -> Option<Vec<Task<'_>>> {
     let mut tasks = Vec::with_capacity(jobs.len());
     let mut writes = Vec::new();
-    // For each element, the last invocation and the first response among the reads that show it.
-    let mut readers = IdVec::<Symbol, Option<(Moment, Moment)>>::default();
     for job in jobs.iter().filter(|job| job.must || job.call <= job.ret) {
-        match &job.op {
-            &SetOp::Add(element) | &SetOp::AddLike(element) => writes.push((element, true, job)),
-            &SetOp::Remove(element) => writes.push((element, false, job)),
-            SetOp::Read { shown, open } if job.must => {
-                for element in shown.iter() {
-                    let (call, ret) = readers.reach(element).get_or_insert((job.call, job.ret));
-                    (*call, *ret) = (job.call.max(*call), job.ret.min(*ret));
-                }
-                tasks.push(Task {
-                    action: Action::Read { shown, ignored: open },
-                    call: job.call,
-                    ret: job.ret,
-                });
-            }
+        match job.op {
+            SetOp::Add(element) | SetOp::AddLike(element) => writes.push((element, true, job)),
+            SetOp::Remove(element) => writes.push((element, false, job)),
             SetOp::Read { .. } | SetOp::Never => {}
         }
     }
-
     writes.index_sort_by_key(|&(element, is_add, job)| (element, is_add, job.call));
+    let mut added = IdVec::<Symbol, Moment>::default();
+    for &(element, _, add) in writes.iter().rev().filter(|&&(_, is_add, _)| is_add) {
+        *added.reach(element) = add.call;
+    }
+
+    // For each element, the last invocation and the first response among the reads that show it.
+    let mut readers = IdVec::<Symbol, Option<(Moment, Moment)>>::default();
+    for job in jobs.iter().filter(|job| job.must) {
+        let SetOp::Read { shown, open } = &job.op else { continue };
+        // A read follows the adds of its elements. This keeps one that may lag from being open long before it can be placed.
+        let call = shown.iter().map(|element| *added.reach(element)).fold(job.call, Moment::max);
+        for element in shown.iter() {
+            let (last, first) = readers.reach(element).get_or_insert((call, job.ret));
+            (*last, *first) = (call.max(*last), job.ret.min(*first));
+        }
+        tasks.push(Task { action: Action::Read { shown, ignored: open }, call, ret: job.ret });
+    }
+
     for own in writes.chunk_by(|one, other| one.0 == other.0) {
         let (removes, adds) = own.split_at(own.partition_point(|&(_, is_add, _)| !is_add));
         let element = own[0].0;
         changes(element, adds, removes, *readers.reach(element), &mut tasks);
-    }
-    // A read follows the adds of its elements. This keeps one that may lag from being open long before it can be placed.
-    let mut added = IdVec::<Symbol, Moment>::default();
-    writes
-        .iter()
-        .rev()
-        .filter(|write| write.1)
-        .for_each(|&(element, _, add)| *added.reach(element) = add.call);
-    for task in &mut tasks {
-        if let Action::Read { shown, .. } = task.action {
-            task.call = shown.iter().map(|element| *added.reach(element)).fold(task.call, Moment::max);
-        }
     }
     tasks.index_sort_by_key(|task| task.call);
     tasks.iter().all(|task| task.call <= task.ret).then_some(tasks)
