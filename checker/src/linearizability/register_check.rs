@@ -97,8 +97,7 @@ fn judge(
     let (mut sorts, mut stages, mut observed) = (FACETS, 0..0, Vec::new());
     if let Answer::Not { at } = rest {
         interim.refuted(|| plain_finding(object, at));
-        let is_observed = |&sort: &Facet| object.entries.iter().any(|entry| entry.says(sort));
-        observed.extend(FACETS.into_iter().filter(is_observed));
+        observed.extend(FACETS.into_iter().filter(|&sort| object.depends_on(sort)));
         alone = match observed[..] {
             [only] => FACETS.map(|sort| if sort == only { Validity::Invalid } else { Validity::Valid }),
             _ => progress.judge_each(object, engine, |sort, other| other != sort),
