@@ -29,6 +29,7 @@ mod resolve;
 mod restores;
 pub(crate) mod secrets;
 mod seeds;
+mod sizes;
 mod target;
 pub(crate) mod toml_file;
 mod values;
