@@ -20,7 +20,6 @@ mod items;
 mod log;
 mod models;
 mod mutations;
-mod naming_share;
 mod objects;
 mod oracle;
 #[path = "../../tools/support/test-modules/oracle_scale.rs"]

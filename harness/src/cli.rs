@@ -29,7 +29,7 @@ use growler_results::verdict::Verdict;
 
 use crate::error::{Blame, CommandError};
 use crate::spec::What;
-use crate::terminal::{check_written, complain, has_colours, print, print_json, print_lines};
+use crate::terminal::{complain, has_colours, print, print_json, print_lines};
 use inspect::{compare, export, report, repro, runs};
 
 /// Test a DynamoDB-compatible store's consistency guarantees under faults.
@@ -159,7 +159,8 @@ pub(crate) fn run(cli: Cli) -> Result<Verdict, CommandError> {
 /// so passwords are removed.
 pub(crate) fn tell(said: &clap::Error) {
     if !said.use_stderr() {
-        check_written(said.print());
+        // A closed pipe is not an error.
+        let _ = said.print();
         return;
     }
     let text = said.render();

@@ -20,7 +20,6 @@ mod normalization;
 pub(crate) mod outcome;
 pub mod request;
 mod response;
-mod settings_file;
 pub mod transport;
 mod value;
 

@@ -6,11 +6,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
-use growler_results::files::input::read_text;
 use serde_json::{Value, json};
 
 use super::{entries_mut, services, unescape};
-use crate::docker::FILE_MIB_MAX;
 
 const IMAGE_CONTEXT: &str = "docker-image://";
 
@@ -135,7 +133,7 @@ fn read_dockerfile(build: &Value) -> Option<String> {
     let text = |key: &str| build[key].as_str().map(unescape);
     text("dockerfile_inline").or_else(|| {
         let file = text("dockerfile").unwrap_or_else(|| "Dockerfile".to_owned());
-        read_text(&Path::new(&text("context")?).join(file), FILE_MIB_MAX).ok()
+        std::fs::read_to_string(Path::new(&text("context")?).join(file)).ok()
     })
 }
 
