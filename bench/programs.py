@@ -1,6 +1,7 @@
 """What the scripts that measure whole programs have in common: to build them, to run them, and to write the page."""
 
 import os
+import resource
 import subprocess
 import tempfile
 import time
@@ -20,12 +21,18 @@ def build(package="growler-bench"):
     return Path(os.environ.get("CARGO_TARGET_DIR", ROOT / "target")) / "release"
 
 
-def run(command, cores=None):
-    """Runs a program to its end, on these cores only if there are any."""
-    pin = (lambda: os.sched_setaffinity(0, cores)) if cores else None
+def run(command, cores=None, cpu_s=None):
+    """Runs a program to its end, on these cores only if there are any. SIGXCPU ends it after `cpu_s` seconds of CPU time."""
+    def confine():
+        if cores:
+            os.sched_setaffinity(0, cores)
+        if cpu_s:
+            resource.setrlimit(resource.RLIMIT_CPU, (cpu_s, cpu_s + 1))
+            resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
+
     began = time.monotonic()
     with tempfile.TemporaryFile() as out, tempfile.TemporaryFile() as errors:
-        process = subprocess.Popen(list(map(str, command)), stdout=out, stderr=errors, preexec_fn=pin)
+        process = subprocess.Popen(list(map(str, command)), stdout=out, stderr=errors, preexec_fn=confine)
         _, status, usage = os.wait4(process.pid, 0)
         wall = time.monotonic() - began
         process.returncode = os.waitstatus_to_exitcode(status)

@@ -14,6 +14,7 @@ mod naming;
 pub mod obstacles;
 mod part;
 mod plan;
+mod renaming;
 mod responses;
 mod vacuity;
 mod verification;
@@ -334,8 +335,11 @@ impl Plan {
         let mut later_defects = Vec::new();
         guarded(&mut defects, &format!("naming the findings of the check {name}"), || {
             self.conclude(histories, &mut report, |report| {
-                let mut examine =
-                    |rest: &History<'_>| self.examine_again(check, rest, budget, &mut later_defects);
+                // Not every finding of a repeated check is reported, so only the known ones can start its bound.
+                let has_failed = report.findings.iter().any(|finding| self.fails(name, finding));
+                let mut examine = |rest: &History<'_>| {
+                    self.examine_again(check, rest, budget, has_failed, &mut later_defects)
+                };
                 if !self.is_of_prefix {
                     final_state::name_wrong_final_reads(
                         history,
@@ -353,12 +357,13 @@ impl Plan {
     }
 
     /// Runs `check` on `part` of the history, with a reduced budget of steps, and returns its report with the findings verified
-    /// and named. Defects that verification exposes are added to `defects`.
+    /// and named. Defects that verification exposes are added to `defects`. `has_failed` says that the run fails already.
     fn examine_again(
         &self,
         check: &dyn Check,
         part: &History<'_>,
         budget: &Budget,
+        has_failed: bool,
         defects: &mut Vec<String>,
     ) -> Report {
         // Fewer reads can make a search much harder, and the violation is already known.
@@ -366,7 +371,7 @@ impl Plan {
         let mut report = check.check(
             part,
             &Budget { steps: budget.steps.min(RECHECK_FACTOR * steps), ..*budget },
-            &Interim::default(),
+            &Interim::default().failing(&|_| has_failed),
         );
         for finding in &mut report.findings {
             check.name().clone_into(&mut finding.check);
@@ -390,7 +395,8 @@ impl Plan {
             let mut progress = progress.lock().unwrap_or_else(PoisonError::into_inner);
             progress.refuted(check.name(), &|| self.interim_report(histories, check.name(), findings));
         };
-        let interim = Interim::new(&publish);
+        let fails = |finding: &Finding| self.fails(check.name(), finding);
+        let interim = Interim::new(&publish).failing(&fails);
         let report = check.check(histories.checked, budget, &interim);
 
         Finished {

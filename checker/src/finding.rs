@@ -21,6 +21,7 @@ pub(crate) mod cause;
 pub mod citations;
 pub mod class;
 pub mod details;
+pub mod excerpt;
 pub mod facts;
 mod narrator;
 mod note;
@@ -81,6 +82,10 @@ pub struct Finding {
     /// one may apply.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub undiagnosed: bool,
+    /// True if the finding quotes only parts of a long or deep value, and otherwise absent. Such a value is replaced with
+    /// `{"excerpt": TEXT, "bytes": LENGTH}`, and the history has all of it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub abridged: bool,
     /// The operation at fault, such as the write that was lost. Absent if none was identified. Findings with the same name, key
     /// and cause are merged.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -170,6 +175,7 @@ impl Finding {
             also_fits: Vec::new(),
             general_names: Vec::new(),
             undiagnosed: false,
+            abridged: false,
             cause: None,
             waited_ns: None,
             api_calls: Vec::new(),
@@ -273,7 +279,9 @@ impl Finding {
         if let Facts::Isolation(facts) = &self.facts {
             facts.explain_dependencies(text, &mut self.anomaly.dependencies);
         }
+        let difference = self.hidden_difference();
         let sentence = &mut self.anomaly.explanation;
+        sentence.extend(difference);
         if !self.anomaly.irreducible && !self.facts.is_unstated() {
             sentence.push_str(NOT_MINIMAL);
         }

@@ -20,7 +20,7 @@
 //! search for the cause, the finding keeps the name `nonlinearizable`, and allowing or expecting a narrower name gives
 //! `unknown`.
 //!
-//! Repeated values, sets with removes and counters with increments of different sizes need a search, which can end as
+//! Repeated values or elements, and counters with increments of different sizes need a search, which can end as
 //! `unknown` when many operations overlap. Use fewer clients then, or `--promise bounded` for a counter.
 //!
 //! A *job* is an operation with the interval in which it may take effect. The *budget* limits the steps and memory of the

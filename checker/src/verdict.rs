@@ -8,6 +8,7 @@ pub mod collector;
 mod facets;
 pub mod features;
 pub mod interim;
+pub(crate) mod naming_share;
 mod reach;
 mod report;
 #[cfg(feature = "schema")]
@@ -82,7 +83,7 @@ pub trait Check: Send + Sync {
     /// The name under `checks` in `results.json`, for instance `linearizable`.
     fn name(&self) -> &'static str;
 
-    /// Checks a history. Pure: the same history and budget give the same report. Its findings are not yet verified or put into
+    /// Checks a history. Pure: the same history, budget and accepted anomalies give the same report. Its findings are not yet verified or put into
     /// words: [`evaluate`](crate::evaluate) does that.
     ///
     /// A check that keeps working after its first violation also passes its findings to `interim` as it makes them, for a

@@ -20,6 +20,7 @@ mod items;
 mod log;
 mod models;
 mod mutations;
+mod naming_share;
 mod objects;
 mod oracle;
 #[path = "../../tools/support/test-modules/oracle_scale.rs"]

@@ -146,6 +146,16 @@ fn sets_that_only_grow_agree_with_the_oracle() {
 }
 
 #[test]
+fn sets_with_removes_agree_with_the_oracle() {
+    agrees_on("set", 12, unique::removed);
+}
+
+#[test]
+fn strings_of_unique_pieces_agree_with_the_oracle() {
+    agrees_on("kv", 13, unique::pieces);
+}
+
+#[test]
 fn counters_that_only_grow_agree_with_the_oracle() {
     agrees_on("counter", 9, unique::history);
 }

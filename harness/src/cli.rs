@@ -29,7 +29,7 @@ use growler_results::verdict::Verdict;
 
 use crate::error::{Blame, CommandError};
 use crate::spec::What;
-use crate::terminal::{complain, has_colours, print, print_json, print_lines};
+use crate::terminal::{check_written, complain, has_colours, print, print_json, print_lines};
 use inspect::{compare, export, report, repro, runs};
 
 /// Test a DynamoDB-compatible store's consistency guarantees under faults.
@@ -159,8 +159,7 @@ pub(crate) fn run(cli: Cli) -> Result<Verdict, CommandError> {
 /// so passwords are removed.
 pub(crate) fn tell(said: &clap::Error) {
     if !said.use_stderr() {
-        // A closed pipe is not an error.
-        let _ = said.print();
+        check_written(said.print());
         return;
     }
     let text = said.render();

@@ -6,6 +6,7 @@ use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, anyhow, bail, ensure};
+use growler_results::files::input::check_size;
 use serde_json::{Value, json};
 use tokio::io::{AsyncBufReadExt, AsyncRead, AsyncReadExt, AsyncWriteExt, BufReader};
 
@@ -19,6 +20,10 @@ const PROGRESS_INTERVAL: Duration = Duration::from_secs(3);
 const LINES_KEPT: usize = 200;
 const LINES_QUOTED: usize = 3;
 const LINE_MAX: u64 = 4096;
+/// The size limit of a compose file, its `.env` and a Dockerfile.
+pub(crate) const FILE_MIB_MAX: u64 = 4;
+/// The limit on a command's output, such as a project with all that its compose file includes.
+const OUTPUT_MIB_MAX: u64 = 16;
 
 const CONFIG: [&str; 3] = ["config", "--format", "json"];
 /// The names that Compose looks for, in its order of preference.
@@ -93,7 +98,7 @@ impl Docker {
         let shows_progress = self.shows_progress;
         let mut process = self.spawn()?;
         let child = &mut process.child;
-        let (Some(mut stdin), Some(mut stdout), Some(stderr)) =
+        let (Some(mut stdin), Some(stdout), Some(stderr)) =
             (child.stdin.take(), child.stdout.take(), child.stderr.take())
         else {
             unreachable!("all three are pipes")
@@ -106,13 +111,20 @@ impl Docker {
                 return Ok(last_lines(stdout, true).await.join("\n"));
             }
             let mut bytes = Vec::new();
-            stdout.read_to_end(&mut bytes).await.map(|_| String::from_utf8_lossy(&bytes).into_owned())
+            // Dropping the pipe ends a command that prints more.
+            stdout.take((OUTPUT_MIB_MAX << 20) + 1).read_to_end(&mut bytes).await?;
+            ensure!(
+                bytes.len() as u64 <= OUTPUT_MIB_MAX << 20,
+                "Docker printed more than {OUTPUT_MIB_MAX} MiB"
+            );
+            Ok(String::from_utf8_lossy(&bytes).into_owned())
         };
         let ((), stdout, stderr) = tokio::join!(write, read, last_lines(stderr, shows_progress));
 
         let status = child.wait().await?;
+        let stdout = stdout?;
         ensure!(status.success(), "Docker failed ({status}): {}", message(&stderr));
-        Ok(Printed { stdout: stdout?.trim().to_owned(), stderr })
+        Ok(Printed { stdout: stdout.trim().to_owned(), stderr })
     }
 }
 
@@ -171,6 +183,9 @@ fn directory_of(file: &Path) -> &Path {
 pub(crate) async fn read_project(file: &Path) -> anyhow::Result<Value> {
     let name = file.file_name().filter(|_| file.is_file());
     let name = name.with_context(|| format!("the compose file {} does not exist", file.display()))?;
+    for path in [file, &directory_of(file).join(".env")] {
+        check_size(path, FILE_MIB_MAX).with_context(|| path.display().to_string())?;
+    }
     if let Err(e) = docker("compose version").run().await {
         return Err(e.context("a compose file needs `docker compose`, version 2 or later"));
     }

@@ -180,7 +180,7 @@ pub fn main() -> ExitCode {
 }
 
 fn exit(verdict: Verdict) -> ExitCode {
-    ExitCode::from(verdict.exit_code())
+    ExitCode::from(terminal::final_verdict(verdict).exit_code())
 }
 
 /// Sends logs to standard error: warnings and a store node's events, unless `-q`, `-v` or `RUST_LOG` sets another

@@ -29,6 +29,7 @@ mod resolve;
 mod restores;
 pub(crate) mod secrets;
 mod seeds;
+mod sizes;
 mod target;
 pub(crate) mod toml_file;
 mod values;
@@ -263,14 +264,15 @@ impl TestSpec {
         is_wanted && self.target.is_ours() && !self.load.is_capped() && !self.is_companion()
     }
 
-    /// Whether a certain violation ends the load. A baseline, `--expect`, an audit and the cases of `api` need all findings.
+    /// Whether the run needs all findings, even after one that fails it: for a baseline, `--expect`, an audit or the cases of `api`.
+    pub(crate) fn needs_all_findings(&self) -> bool {
+        let TestOptions { longest_load, expect, .. } = &self.options;
+        self.baseline.is_some() || !expect.is_empty() || longest_load.is_some() || self.workload.name == API
+    }
+
+    /// Whether a certain violation ends the load.
     pub(crate) fn ends_early(&self) -> bool {
-        let TestOptions { time, longest_load, expect, .. } = &self.options;
-        let needs_all = self.baseline.is_some()
-            || !expect.is_empty()
-            || longest_load.is_some()
-            || self.workload.name == API;
-        self.fail_fast || (time.is_none() && !needs_all)
+        self.fail_fast || (self.options.time.is_none() && !self.needs_all_findings())
     }
 
     /// The settings with which scenarios are chosen and run. `main_start` is the end of the warm-up, since the start of the run.

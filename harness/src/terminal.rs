@@ -1,14 +1,15 @@
 //! Prints results on standard output, and everything else on standard error.
 //!
 //! Either may be closed during a test (`growler test 2>&1 | head -1`), which must still reach its verdict and report. The
-//! standard print macros would panic, so only this module may write to the streams (`harness/tests/tidy.rs`).
+//! standard print macros would panic, so only this module may write to the streams (`harness/tests/tidy.rs`). A result that
+//! is lost in another way, as on a full disk, does not stop the command either, but changes its exit code ([`final_verdict`]).
 //!
 //! Text may hold keys, names and errors from the system under test. So control characters are escaped ([`visible()`]), and
 //! only growler can begin a line. The exception is the user's own command line ([`complain`]). Long lines are [`shortened`]
 //! for people; JSON and a run's files keep the whole text.
 
 use std::borrow::Cow;
-use std::io::{IsTerminal, Write};
+use std::io::{ErrorKind, IsTerminal, Write};
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use anstream::stream::RawStream;
@@ -59,14 +60,14 @@ pub(crate) fn is_watched() -> bool {
 
 /// A line of results, to standard output.
 pub(crate) fn print(line: &str) {
-    write_line(std::io::stdout().lock(), &shortened(&visible(line)));
+    write_result(&shortened(&visible(line)));
 }
 
 /// Lines of results, to standard output.
 pub(crate) fn print_lines<L: AsRef<str>>(lines: impl IntoIterator<Item = L>) {
     let lines: Vec<String> =
         lines.into_iter().map(|line| shortened(&visible(line.as_ref())).into_owned()).collect();
-    write_line(std::io::stdout().lock(), &lines.join("\n"));
+    write_result(&lines.join("\n"));
 }
 
 /// The line that results begin with. Its colour is for terminals, unless `NO_COLOR` is set.
@@ -79,7 +80,7 @@ pub(crate) fn print_verdict(verdict: Option<Verdict>) {
     };
     let coloured = has_colours(&std::io::stdout());
     let style = if coloured { colour.on_default().bold() } else { Style::new() };
-    write_line(std::io::stdout().lock(), &format!("verdict: {style}{name}{style:#}"));
+    write_result(&format!("verdict: {style}{name}{style:#}"));
 }
 
 /// Whether what goes to this stream may have colours: to a terminal, unless `NO_COLOR` is set.
@@ -89,13 +90,13 @@ pub(crate) fn has_colours(stream: &impl RawStream) -> bool {
 
 /// A result for programs, to standard output.
 pub(crate) fn print_json(value: &impl Serialize) -> serde_json::Result<()> {
-    write_line(std::io::stdout().lock(), &visible::json(value)?);
+    write_result(&visible::json(value)?);
     Ok(())
 }
 
 /// One value of a stream of results, as a line of JSON Lines. It is never shortened.
 pub(crate) fn print_json_line(value: &impl Serialize) -> serde_json::Result<()> {
-    write_line(std::io::stdout().lock(), &json_line(value)?);
+    write_result(&json_line(value)?);
     Ok(())
 }
 
@@ -108,7 +109,7 @@ pub(crate) fn say(line: &str) {
 
 /// A line that must not be missed, to standard error: a warning, or why a command could not do its work.
 pub(crate) fn warn(line: &str) {
-    write_line(std::io::stderr().lock(), &shortened(&visible(line)));
+    let _ = write_line(std::io::stderr().lock(), &shortened(&visible(line)));
 }
 
 /// A warning that a suite, a replay or a search passes on from its runs.
@@ -124,7 +125,7 @@ fn report_warning(message: &str) {
 
 /// Clap's error message, with its own lines and colours, to standard error.
 pub(crate) fn complain(text: &str) {
-    write_line(std::io::stderr().lock(), text);
+    let _ = write_line(std::io::stderr().lock(), text);
 }
 
 const LINE_MAX: usize = 4_000;
@@ -167,10 +168,34 @@ pub(crate) fn counted(n: usize, noun: &str) -> String {
     format!("{n} {noun}{}", if n == 1 { "" } else { "s" })
 }
 
-fn write_line(mut stream: impl Write, text: &str) {
+/// Set once a result could not be written.
+static RESULT_LOST: AtomicBool = AtomicBool::new(false);
+
+fn write_result(text: &str) {
+    check_written(write_line(std::io::stdout().lock(), text));
+}
+
+/// Takes the outcome of a write to standard output, and reports the first failure. A reader that went away wants no more, so a
+/// closed pipe or socket is none.
+pub(crate) fn check_written(outcome: std::io::Result<()>) {
+    let is_failure =
+        |e: &std::io::Error| !matches!(e.kind(), ErrorKind::BrokenPipe | ErrorKind::ConnectionReset);
+    if let Some(e) = outcome.err().filter(is_failure)
+        && !RESULT_LOST.swap(true, Ordering::Relaxed)
+    {
+        warn(&format!("growler: cannot write to standard output: {e}"));
+    }
+}
+
+/// The verdict with which the process ends: a command's own, combined with `environment` if one of its results was lost.
+pub(crate) fn final_verdict(verdict: Verdict) -> Verdict {
+    if RESULT_LOST.load(Ordering::Relaxed) { verdict.combine(Verdict::Environment) } else { verdict }
+}
+
+fn write_line(mut stream: impl Write, text: &str) -> std::io::Result<()> {
     // One write, so that other processes' output does not interleave.
-    let _ = stream.write_all(format!("{text}\n").as_bytes());
-    let _ = stream.flush();
+    stream.write_all(format!("{text}\n").as_bytes())?;
+    stream.flush()
 }
 
 #[cfg(test)]
@@ -190,6 +215,7 @@ mod tests {
     fn a_reader_that_went_away_is_no_error() {
         let (reader, writer) = std::io::pipe().unwrap();
         drop(reader);
-        write_line(writer, "nobody hears this");
+        check_written(write_line(writer, "nobody hears this"));
+        assert_eq!(final_verdict(Verdict::Pass), Verdict::Pass);
     }
 }

@@ -20,6 +20,7 @@ mod tape;
 mod temporary_file;
 pub(crate) mod timestamp;
 pub mod writer;
+pub(crate) mod zstd_stream;
 
 use std::path::{Path, PathBuf};
 
@@ -28,7 +29,7 @@ pub use order::{Contradiction, Order};
 pub use read_error::ReadError;
 pub use reader::{ReadHistory, read_history};
 pub(crate) use reader::{fill_indexes_and_times, read_blocks, read_lines, reason};
-pub(crate) use source::{EVENT_BYTES_MAX, Source, TOO_LONG};
+pub(crate) use source::{EVENT_BYTES_MAX, Source, TOO_LONG, VALUE_DEPTH_MAX};
 pub use writer::{RecordError, Recorder, Written};
 
 /// The names of a history in a run directory, in the order of preference.

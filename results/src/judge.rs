@@ -104,6 +104,7 @@ impl<'c> Judgement<'c> {
         evaluation.reports.values_mut().for_each(findings::shorten);
         let permits = |name: &str| expectations.permit(name);
         let changes = baseline.map(|gate| gate.compare(&mut evaluation, &mut observed, &features, &permits));
+        evaluation.reports.values_mut().for_each(findings::abridge);
 
         let reports = &evaluation.reports;
         let all = reports.values().flat_map(|report| &report.findings);

@@ -305,9 +305,9 @@ fn mistakes_are_named_with_line_and_column() {
         assert!(error.starts_with(&format!("h.edn:{expected}")), "{error}\n{text}");
     }
     let deep = format!("{{:value {}", "[".repeat(100_000));
-    assert!(parse(Format::JepsenEdn, &deep).unwrap_err().contains("nested more than 100 deep"));
+    assert!(parse(Format::JepsenEdn, &deep).unwrap_err().contains("nested more than 129 deep"));
     let deep = "#_".repeat(100_000);
-    assert!(parse(Format::JepsenEdn, &deep).unwrap_err().contains("nested more than 100 deep"));
+    assert!(parse(Format::JepsenEdn, &deep).unwrap_err().contains("nested more than 129 deep"));
 }
 
 #[test]

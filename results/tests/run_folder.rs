@@ -171,22 +171,22 @@ fn files_of_older_growlers_are_read_and_those_of_newer_ones_refused() {
 }
 
 #[test]
-fn the_histories_of_all_workloads_are_compressed_unless_no_reader_would_accept_that() {
+fn the_histories_of_all_workloads_are_compressed_and_read_back_however_repetitive() {
     let out = tempfile::tempdir().unwrap();
     let run = RunFolder::create(out.path(), "register", moment("2026-11-21T03:04:05Z")).unwrap();
     let [companion, repetitive] = ["set", "api"].map(|name| run.of_companion(name).unwrap());
     let event = r#"{"type":"invoke","process":0,"f":"read","value":null}"#.to_owned() + "\n";
-    for (folder, events) in [(&run, 1), (&companion, 1), (&repetitive, 300_000)] {
+    let histories = [(&run, 1), (&companion, 1), (&repetitive, 300_000)];
+    for (folder, events) in histories {
         fs::create_dir_all(folder.path()).unwrap();
         fs::write(folder.history(), event.repeat(events)).unwrap();
     }
 
     run.compress_histories().unwrap();
-    for folder in [&run, &companion] {
+    for (folder, events) in histories {
         let found = folder.find_history().unwrap();
         assert!(found.ends_with("history.jsonl.zst"), "{found:?}");
-        assert_eq!(growler_results::history::read_history(&found).unwrap().events.len(), 1);
+        assert_eq!(growler_results::history::read_history(&found).unwrap().events.len(), events);
     }
-    assert_eq!(repetitive.find_history(), Some(repetitive.history()));
     assert_eq!(fs::read_dir(repetitive.path()).unwrap().count(), 1);
 }

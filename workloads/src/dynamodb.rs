@@ -20,6 +20,7 @@ mod normalization;
 pub(crate) mod outcome;
 pub mod request;
 mod response;
+mod settings_file;
 pub mod transport;
 mod value;
 

@@ -35,10 +35,11 @@
 //! events computes each session's vector clock: how many operations of each other session are in its past. A write stores
 //! its client's vector if another session reads its value. Each operation is checked, up to its vector, against the trails
 //! (`session_view::logs`) of the sessions that logged a version of its key beyond what it includes. Usually there are none.
-//! For n operations and s sessions this takes O(n s) time in the worst case, and in practice O(n) plus the vector joins.
-//! Memory is O(n + s (s + r)) for r writes that other sessions read. If the vectors exceed the memory budget, the result is
-//! *unknown*. Cycles with version order are found by pruning the operations that cannot be on one, in O(n).
+//! For n operations and s sessions this takes O(n s) time and memory in the worst case, and in practice O(n log s), since the
+//! vectors share their equal parts (`clock_tree`). If they exceed the memory budget, the result is *unknown*. Cycles with
+//! version order are found by pruning the operations that cannot be on one, in O(n).
 
+mod clock_tree;
 mod cycle;
 mod path;
 mod report;
@@ -89,10 +90,9 @@ impl Check for Causal {
         let shown = ObservedWrites::new(index);
         let causes = causes(index, &shown);
         let mut findings = Findings::new();
-        match Vectors::new(index, &causes, budget.bytes) {
-            Ok(vectors) => {
-                let mut audit = Audit::new(index, &shown, self.rules, &causes, vectors);
-                audit.sweep(history.events().len());
+        let mut audit = Audit::new(index, &shown, self.rules, &causes);
+        match audit.sweep(history.events().len(), budget.bytes) {
+            Ok(()) => {
                 let pasts = CausalOrder { index, causes: &causes, order: &audit.order, lines: audit.lines };
                 report::unwritten(index, &audit.baseless, &mut findings);
                 report::lacking(&pasts, &audit.lacking, &audit.rates, &mut findings);
@@ -156,7 +156,6 @@ impl<'b, 'h> Audit<'b, 'h> {
         shown: &'b ObservedWrites<'h>,
         rules: Rules,
         causes: &'b Causes,
-        vectors: Vectors,
     ) -> Self {
         let parts = Parts::new(index, |op_id| match index.order(op_id) {
             Order::Clock => shown_dot(index, causes, op_id).map(|dot| index.life_of(dot)),
@@ -166,7 +165,7 @@ impl<'b, 'h> Audit<'b, 'h> {
             index,
             shown,
             causes,
-            vectors,
+            vectors: Vectors::new(index, causes),
             trails: Trails::new(parts.owners.len(), parts.iter().map(|(_, part)| part)),
             lives: Incarnations::new(index),
             logs: Logs::new(index.lives(), parts.lives()),
@@ -181,20 +180,29 @@ impl<'b, 'h> Audit<'b, 'h> {
         }
     }
 
-    fn sweep(&mut self, events: usize) {
+    /// Checks each operation in turn. Fails with a message for the user if the vector clocks need more than `bytes` of memory.
+    fn sweep(&mut self, events: usize, bytes: u64) -> Result<(), String> {
         for (op_id, ends) in super::moments(self.index, events) {
             let entry = self.index.entry_at(op_id);
-            if entry.act == Action::Other {
-                continue;
-            }
             if !ends {
                 self.vectors.keep(entry.session, op_id);
-            } else if entry.is_ok() {
+            } else if entry.is_ok() && entry.act != Action::Other {
                 self.learn(op_id);
                 self.judge(op_id);
                 self.absorb(op_id);
             }
+            if self.vectors.bytes() > bytes {
+                let sessions = self.index.sessions.len();
+                return Err(format!(
+                    "nothing was checked: the vector clocks of {sessions} sessions need more than the budget of {bytes} bytes"
+                ));
+            }
+            // Only a successful operation needs the clocks after its invocation.
+            if ends == entry.is_ok() {
+                self.vectors.release(entry.session, self.causes[op_id]);
+            }
         }
+        Ok(())
     }
 
     /// If `op_id` is a read of another session's write, adds that write's past to the past of the reader's session, and the write

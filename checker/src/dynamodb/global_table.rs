@@ -10,7 +10,7 @@
 //! nobody wrote it, an `aborted-read` if its write failed, and a `future-read` if its write began after the read.
 //!
 //! The result is `unknown` if a written key lacks a successful final read in some region. It is also `unknown` if regions
-//! differ but the run set no bound on lag, or an indeterminate write first appeared at the deadline. Many indeterminate
+//! differ but the run set no bound on lag, or an indeterminate write first appeared at the deadline. Many concurrent
 //! deletes of one key can exhaust the search, with the same result.
 //!
 //! A write that loses to an earlier one of another region is no violation, unless its region had read that one. The report
@@ -18,12 +18,16 @@
 
 mod access;
 mod agreement;
+mod conflicts;
 mod figures;
 mod order;
 mod outline;
+mod proof;
 mod reversals;
 
 use std::collections::BTreeSet;
+
+use rustc_hash::FxHashMap;
 
 use crate::anomaly::{ABORTED_READ, FUTURE_READ, PHANTOM_VALUE};
 use crate::collections::collect_tree::CollectTree;
@@ -42,8 +46,10 @@ pub(crate) use outline::Outline;
 /// The name of the model and of its check.
 pub const NAME: &str = "global-table";
 
-/// The search for one key may use the budget of steps divided by this number, so that a hard key leaves enough for the others.
+/// The searches of one key may use the budget of steps divided by `BUDGET_SHARES`, and `STEPS_PER_ACCESS` for each of its writes
+/// and reads, so that a hard key leaves enough for the others.
 const BUDGET_SHARES: u64 = 50;
+const STEPS_PER_ACCESS: u64 = 1_000;
 
 #[derive(Default)]
 pub(crate) struct GlobalTable {
@@ -77,12 +83,12 @@ impl Check for GlobalTable {
             };
             let before = findings.count();
             let accesses = with_known_origin(key, &all, &mut findings);
-            let granted = steps.min(budget.steps / BUDGET_SHARES);
-            let mut left = granted;
+            let granted = steps.min(budget.steps / BUDGET_SHARES + STEPS_PER_ACCESS * accesses.len() as u64);
+            let mut left = Budget { steps: granted, ..*budget };
             let failed: Vec<_> =
                 all.iter().filter(|access| access.operation.outcome() == Outcome::Fail).copied().collect();
             reversals::check(key, &accesses, &failed, &mut left, &mut findings);
-            steps -= granted - left;
+            steps -= granted - left.steps;
             if accesses.iter().any(|access| access.is_write) {
                 written += 1;
                 converged += u64::from(agreement::check(key, &accesses, &regions, &mut findings));
@@ -103,21 +109,30 @@ impl Check for GlobalTable {
 /// Reports each read among `all`, one key's writes and successful reads, that is a `phantom-value`, `aborted-read` or
 /// `future-read`. Returns the other reads and the writes that did not fail.
 fn with_known_origin<'h>(key: &Key, all: &[Access<'h>], findings: &mut Findings) -> Vec<Access<'h>> {
+    // For each value, its write, or else its first read.
+    let mut causes = FxHashMap::default();
+    for access in all {
+        let cause = causes.entry(access.symbol).or_insert(access);
+        if access.is_write {
+            *cause = access;
+        }
+    }
+
     let mut kept = Vec::new();
     for access in all.iter().filter(|access| access.operation.outcome() != Outcome::Fail) {
         if access.is_write || access.value.is_null() {
             kept.push(*access);
             continue;
         }
-        let source = all.iter().find(|write| write.is_write && write.value == access.value);
-        let read = access.facts();
+        let cause = causes[&access.symbol];
+        let source = Some(cause).filter(|cause| cause.is_write);
         let (name, facts) = match source {
-            None => (PHANTOM_VALUE, CopyFacts::UnwrittenValue { read }),
+            None => (PHANTOM_VALUE, CopyFacts::UnwrittenValue { read: access.facts() }),
             Some(write) if write.operation.outcome() == Outcome::Fail => {
-                (ABORTED_READ, CopyFacts::FailedWriteRead { write: write.facts(), read })
+                (ABORTED_READ, CopyFacts::FailedWriteRead { write: write.facts(), read: access.facts() })
             }
             Some(write) if write.call > access.ret => {
-                (FUTURE_READ, CopyFacts::FutureWriteRead { read, write: write.facts() })
+                (FUTURE_READ, CopyFacts::FutureWriteRead { read: access.facts(), write: write.facts() })
             }
             Some(_) => {
                 kept.push(*access);
@@ -125,7 +140,6 @@ fn with_known_origin<'h>(key: &Key, all: &[Access<'h>], findings: &mut Findings)
             }
         };
         let ops = source.into_iter().chain([access]).map(Access::index).collect();
-        let cause = source.or_else(|| all.iter().find(|first| first.value == access.value)).unwrap_or(access);
         findings.add(Finding::new(name, Some(key), ops, facts).caused_by(cause.index()));
     }
     kept

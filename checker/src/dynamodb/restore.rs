@@ -44,20 +44,30 @@ pub const NAME: &str = "restore";
 
 pub(crate) struct Restores;
 
+/// The backups that did not fail, by their number.
+type Backups<'h> = BTreeMap<u64, Vec<Operation<'h>>>;
+
+fn backups<'h>(history: &History<'h>) -> Backups<'h> {
+    let mut backups = Backups::new();
+    for backup in history.operations().iter().filter(|op| op.f() == BACKUP && op.outcome() != Outcome::Fail) {
+        if let Some(number) = backup.argument().as_u64() {
+            backups.entry(number).or_default().push(*backup);
+        }
+    }
+    backups
+}
+
 /// The window of a restore, and the operation that took its backup, if it restores a backup. The error says that the history
 /// does not have exactly one such `backup` that did not fail.
-fn window<'h>(request: &Request, history: &History<'h>) -> Result<(Window, Option<Operation<'h>>), String> {
+fn window<'h>(request: &Request, backups: &Backups<'h>) -> Result<(Window, Option<Operation<'h>>), String> {
     let (from, to, backup) = match request.source {
         Source::Time(time) => (time, time, None),
         Source::Backup(id) => {
-            let is_it = |op: &&Operation<'_>| {
-                op.f() == BACKUP && *op.argument() == id && op.outcome() != Outcome::Fail
-            };
-            let [backup] = history.operations().iter().filter(is_it).collect::<Vec<_>>()[..] else {
+            let Some(&[backup]) = backups.get(&id).map(Vec::as_slice) else {
                 return Err(format!("it needs exactly one `backup` {id} that did not fail"));
             };
             let end = backup.end_ns().filter(|_| backup.outcome() == Outcome::Ok);
-            (backup.start_ns(), end.unwrap_or(u64::MAX), Some(*backup))
+            (backup.start_ns(), end.unwrap_or(u64::MAX), Some(backup))
         }
     };
     let tolerance = request.tolerance_ns;
@@ -68,13 +78,13 @@ fn window<'h>(request: &Request, history: &History<'h>) -> Result<(Window, Optio
 /// window, sizes and number of violations, and whether it is conclusive (`usable`). The error says why it cannot be checked.
 fn check<'h>(
     operation: &Operation<'h>,
-    history: &History<'h>,
+    backups: &Backups<'h>,
     writes: &Writes<'h>,
     findings: &mut Findings,
 ) -> Result<Value, String> {
     let request = Request::from_value(operation.argument()).ok_or("its request is malformed")?;
     let contents = operation.result().and_then(Contents::from_value).ok_or("its result is malformed")?;
-    let (window, backup) = window(&request, history)?;
+    let (window, backup) = window(&request, backups)?;
     let to_ns = (window.to != u64::MAX).then_some(window.to);
     let time_ns = if let Source::Time(time) = request.source { Some(time) } else { None };
     let backup = backup.as_ref().map(Op::from);
@@ -111,6 +121,7 @@ impl Check for Restores {
                 ));
             }
         };
+        let backups = backups(history);
         let (mut findings, mut rows, mut errors) = (Findings::new(), Vec::new(), BTreeMap::<_, u64>::new());
         for operation in history.operations().iter().filter(|operation| operation.f() == RESTORE) {
             if operation.outcome() != Outcome::Ok {
@@ -118,7 +129,7 @@ impl Check for Restores {
                 *errors.entry(error.unwrap_or("no response")).or_default() += 1;
                 continue;
             }
-            match check(operation, history, &writes, &mut findings) {
+            match check(operation, &backups, &writes, &mut findings) {
                 Ok(row) => rows.push(row),
                 Err(why) => {
                     findings.undecided(format!("the restore in operation {}: {why}", operation.index));

@@ -3,9 +3,11 @@
 
 use serde_json::Value;
 
+use super::renaming::Allowed;
 use super::responses::Responses;
 use crate::accounting::impossible_values::{CHECK, ResultTypes, without_impossible_values};
 use crate::dynamodb::add_checks;
+use crate::finding::Finding;
 use crate::history::{Event, History};
 use crate::initial::{Begun, InitialError};
 use crate::model::{InferError, built_in, infer_model};
@@ -60,6 +62,8 @@ pub struct Plan {
     pub(super) load_end_ns: Option<u64>,
     /// Whether the history is cut off, so that no read in it is final.
     pub(super) is_of_prefix: bool,
+    /// The only anomalies that do not fail the run. `None` if the caller needs all findings in any case.
+    allowed: Option<Allowed>,
 }
 
 impl Plan {
@@ -109,9 +113,21 @@ impl Plan {
             budget: Budget::default(),
             load_end_ns: None,
             is_of_prefix: false,
+            allowed: None,
         };
         plan.survey(history);
         plan
+    }
+
+    /// Declares that every anomaly but the `allowed` ones fails the run. Once a check has found such an anomaly, it spends only a
+    /// bounded share of its steps on further ones. Do not call this if a baseline or an expected anomaly needs all findings.
+    pub fn fail_unless(&mut self, allowed: &[String]) {
+        self.allowed = Some(Allowed::new(allowed));
+    }
+
+    /// Whether this finding of `check` is certain to fail the run.
+    pub(super) fn fails(&self, check: &str, finding: &Finding) -> bool {
+        self.allowed.as_ref().is_some_and(|allowed| !allowed.may_accept(check, finding))
     }
 
     /// Prepares the plan for another part of the same history, by recomputing everything that depends on the events. Fails if

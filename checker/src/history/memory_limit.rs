@@ -5,6 +5,8 @@
 //! fifty bytes of event. Parsers report bytes read and values found to a [`Room`], and stop when it is full. Short inputs
 //! are covered by a fixed allowance.
 
+use serde_json::Value;
+
 /// Elements allowed regardless of the input size.
 const ELEMENTS: u64 = 1 << 18;
 /// Bytes of input that allow one more element: `["w",1,2],` has four in ten bytes.
@@ -76,6 +78,31 @@ impl Room {
     pub fn object(&mut self) -> Result<(), Full> {
         self.objects += 1;
         self.unless(self.objects > OBJECTS + self.bytes / BYTES_PER_OBJECT)
+    }
+
+    /// Counts a value that is about to be written to a history, with `other_bytes` of text around it, if a reader would accept it.
+    /// Returns whether it did.
+    pub fn admits(&mut self, value: &Value, other_bytes: usize) -> bool {
+        let mut room = *self;
+        room.read(other_bytes + value.to_string().len());
+        let fits = room.parts_of(value).is_ok();
+        if fits {
+            *self = room;
+        }
+        fits
+    }
+
+    fn parts_of(&mut self, value: &Value) -> Result<(), Full> {
+        match value {
+            Value::Array(items) => {
+                items.iter().try_for_each(|item| self.element().and_then(|()| self.parts_of(item)))
+            }
+            Value::Object(members) if !members.is_empty() => {
+                self.object()?;
+                members.values().try_for_each(|member| self.element().and_then(|()| self.parts_of(member)))
+            }
+            _ => Ok(()),
+        }
     }
 
     fn unless(&self, full: bool) -> Result<(), Full> {

@@ -61,7 +61,7 @@ pub(crate) use blind_spots::blind_spots;
 use bounds::Bounds;
 use causes::{Causes, is_same_read, plain, quoted, reading};
 use problem::Problem;
-use recheck::recheck;
+use recheck::{limit_of_lag, recheck};
 use sweep::{End, Swept, sweep};
 use symptom::Symptom;
 
@@ -365,12 +365,13 @@ impl<'h> Searches<'_, 'h> {
 
         let steps = self.recheck_steps.get().min(RECHECK_STEPS.0 + RECHECK_STEPS.1 * (before - budget.steps));
         let mut left = Budget { steps, ..*budget };
-        let mut simplest = recheck(problem, self.attempts, &swept, &mut left).unwrap_or(swept);
+        let limit = limit_of_lag(problem, &swept, &mut left);
+        let mut simplest = recheck(problem, self.attempts, &swept, limit, &mut left).unwrap_or(swept);
         self.recheck_steps.set(self.recheck_steps.get() - (steps - left.steps));
 
         // This search has its own budget, because without its result a store that only lags would be reported as losing
         // writes.
-        if !simplest.only_lags() {
+        if !simplest.only_lags() && limit.is_none() {
             let mut own = Budget { steps: RECHECK_STEPS.0, ..*budget };
             let absence = lag::lasting_absence(problem, self.attempts, &mut own);
             // If a single fault explains every read, none is known to lag.

@@ -15,6 +15,7 @@ use crate::finding::facts::object::ObjectFacts;
 use crate::finding::wording::named;
 use crate::finding::{Finding, Op};
 use crate::history::{Key, Moment};
+use crate::verdict::naming_share::NamingShare;
 use crate::verdict::stats::Stat;
 use crate::verdict::{Dropped, Facet, Facets, Reach, Report, Validity};
 
@@ -25,6 +26,7 @@ pub(crate) struct ObjectReport {
     pub(crate) findings: Vec<Finding>,
     /// Whether all findings are stale reads, although no order exists in which reads only lag.
     pub(crate) has_more_than_lag: bool,
+    pub(crate) naming: NamingShare,
     pub(crate) same_until: Unaffected,
     /// The results by kind of observation, if the model distinguishes them.
     pub(crate) apart: Option<FacetResults>,
@@ -163,7 +165,9 @@ fn merge_all(objects: &[&dyn CheckedObject], reports: Vec<ObjectReport>) -> Repo
             result.reach.extend(reach(*object, &report));
             result.findings.extend(report.findings);
         }
-        if let Answer::Unknown { from, to, why } = report.rest {
+        if let Some(reason) = report.naming.reason() {
+            result.unknown.push(format!("{}: {reason}", named(object.key())));
+        } else if let Answer::Unknown { from, to, why } = report.rest {
             result.valid = result.valid.max(Validity::Unknown);
             result.unknown.push(undecided(*object, from, to, why));
         }
@@ -273,6 +277,7 @@ mod tests {
             rest,
             findings: Vec::new(),
             has_more_than_lag,
+            naming: NamingShare::default(),
             same_until: Unaffected::ALL,
             apart: None,
             steps: 0,

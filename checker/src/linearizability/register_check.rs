@@ -19,6 +19,8 @@
 //!
 //! If every response of one kind is wrong, [`Remainder`] excludes many at once.
 
+use std::ops::Range;
+
 use super::budget::{ObjectBudget, StepCost};
 use super::counterexample::certificate;
 use super::counterexample::classify::{self, Classified, Denied};
@@ -92,47 +94,41 @@ fn judge(
     let mut rest = whole.answer;
     let mut whole = Some(whole);
     let mut alone = [validity(rest); 3];
-    let (mut sorts, mut stages) = (FACETS, 0..0);
+    let (mut sorts, mut stages, mut observed) = (FACETS, 0..0, Vec::new());
     if let Answer::Not { at } = rest {
         interim.refuted(|| plain_finding(object, at));
-        alone = progress.judge_each(object, engine, |sort, other| other != sort);
-        let are_writes_right = alone[1..].iter().all(|&sort| !is_refuted(sort));
-        if are_writes_right && suspected.is_none_or(|sort| sort == Facet::Reads) {
-            progress.look_for_lag(object, engine);
-        }
-        // Sort the kinds from most to least trusted. In order of weight, a kind comes later if it is the reads and lag
-        // explains everything, if it is not valid alone, and if other keys implicate it. `FACETS` breaks ties.
-        let mut order = [0, 1, 2].map(|at| {
-            let is_stale = progress.lags && FACETS[at] == Facet::Reads;
-            (is_stale, alone[at] != Validity::Valid, Some(FACETS[at]) == suspected, at)
-        });
-        order.sort_unstable();
-        sorts = order.map(|(.., at)| FACETS[at]);
-        // Skip the first stage if its kind is already known to be valid alone.
-        let (_, is_refuted, ..) = order[0];
-        stages = usize::from(!is_refuted)..FACETS.len();
+        observed.extend(FACETS.into_iter().filter(|&sort| object.depends_on(sort)));
+        alone = match observed[..] {
+            [only] => FACETS.map(|sort| if sort == only { Validity::Invalid } else { Validity::Valid }),
+            _ => progress.judge_each(object, engine, |sort, other| other != sort),
+        };
+        (sorts, stages) = progress.stages(object, engine, alone, suspected);
     }
     // Each stage adds one kind and ignores the ones after it. It reports and excludes anomalies until the rest
-    // has an order or is undecided.
-    'stages: for stage in stages {
+    // has an order or is undecided. A kind that the object lacks adds nothing.
+    'stages: for stage in stages.filter(|&stage| observed.contains(&sorts[stage])) {
         let ignored = &sorts[stage + 1..];
         loop {
             // The last stage can reuse the result for the whole history, if nothing has been excluded yet.
-            let known = whole.take_if(|_| ignored.is_empty() && remainder.is_whole());
+            let known = whole
+                .take_if(|_| !ignored.iter().any(|sort| observed.contains(sort)) && remainder.is_whole());
             let solution = known.unwrap_or_else(|| {
                 progress.solve(&remainder.left, ignored, engine, progress.budget.for_search())
             });
             rest = solution.answer;
             let Answer::Not { at } = rest else { break };
-            let Some(found) =
-                progress.finding((object, &remainder.left), at, &solution, engine, sorts[stage])
-            else {
+            let found = progress
+                .budget
+                .admits_another()
+                .then(|| progress.finding((object, &remainder.left), at, &solution, engine, sorts[stage]));
+            let Some(found) = found.flatten() else {
                 rest = unproved(at);
                 break 'stages;
             };
             let found =
                 progress.hidden_stale_read(&found, (object, &remainder.left), engine).unwrap_or(found);
             progress.exclude(object, &found);
+            progress.budget.found(&found.finding, interim);
             // Report early only if the blame is final. If no kind is invalid alone, other keys may still shift it.
             if suspected.is_some() || alone.into_iter().any(is_refuted) {
                 interim.found(&found.finding);
@@ -152,12 +148,16 @@ fn judge(
         left: Observed::of(&left),
         unchecked,
     };
-    let has_more_than_lag = are_stale_reads(&findings) && progress.refutes_lag(object, engine);
-    let CheckProgress { same_until, budget: ObjectBudget { steps, certificate_steps, .. }, .. } = progress;
+    let has_more_than_lag = progress.budget.naming.reason().is_none()
+        && are_stale_reads(&findings)
+        && progress.refutes_lag(object, engine);
+    let CheckProgress { same_until, budget: ObjectBudget { steps, certificate_steps, naming, .. }, .. } =
+        progress;
     ObjectReport {
         rest,
         findings,
         has_more_than_lag,
+        naming,
         same_until,
         apart: Some(apart),
         steps,
@@ -193,6 +193,31 @@ impl CheckProgress {
     fn new(limits: Limits, operations: usize) -> Self {
         let budget = ObjectBudget::new(limits, operations, StepCost::Computation);
         Self { budget, denied: Vec::new(), lags: false, same_until: Unaffected::ALL }
+    }
+
+    /// The kinds of observation from most to least trusted, and the stages to run, as positions in that order. `alone` is the
+    /// validity of each kind in `FACETS`, and `suspected` the kind that other keys implicate.
+    fn stages(
+        &mut self,
+        object: &Object<'_>,
+        engine: Engine,
+        alone: [Validity; 3],
+        suspected: Option<Facet>,
+    ) -> ([Facet; 3], Range<usize>) {
+        let are_writes_right = alone[1..].iter().all(|&sort| !is_refuted(sort));
+        if are_writes_right && suspected.is_none_or(|sort| sort == Facet::Reads) {
+            self.look_for_lag(object, engine);
+        }
+        // In order of weight, a kind comes later if it is the reads and lag explains everything, if it is not valid alone,
+        // and if other keys implicate it. `FACETS` breaks ties.
+        let mut order = [0, 1, 2].map(|at| {
+            let is_stale = self.lags && FACETS[at] == Facet::Reads;
+            (is_stale, alone[at] != Validity::Valid, Some(FACETS[at]) == suspected, at)
+        });
+        order.sort_unstable();
+        // Skip the first stage if its kind is already known to be valid alone.
+        let (_, is_refuted, ..) = order[0];
+        (order.map(|(.., at)| FACETS[at]), usize::from(!is_refuted)..FACETS.len())
     }
 
     /// Records the facet that `found` denied, and lowers `same_until`, the moment before which exclusions affect no operation.

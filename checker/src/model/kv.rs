@@ -6,6 +6,8 @@
 //! | `put` s | s is the string | s may become the string | nothing |
 //! | `append` s | s was added at the end | s may be added | nothing |
 //!
+//! If the strings that were read identify their writes, `chains` decides without a search. Otherwise the search is simplified:
+//!
 //! `tighten` omits an optional append that occurs in no string that was read: no read can lie between it and the next put.
 //! It also omits an optional put that is a prefix of no string that was read.
 //!
@@ -14,6 +16,8 @@
 //!
 //! The search for a linearization orders *jobs*: operations with the intervals in which they may take effect. An *optional*
 //! one, such as an indeterminate write, need not take effect.
+
+mod chains;
 
 use std::collections::BTreeSet;
 
@@ -25,13 +29,16 @@ use super::descriptor::{
     one, replica_read,
 };
 use crate::history::{Operation, Outcome};
-use crate::linearizability::general::Job;
+use crate::linearizability::general::{Answer, Job, Limits};
 use crate::linearizability::modelled::{Modelled, Names, Said, Translated, Unexplained, Vocabulary};
 use crate::provenance::ObjectKind;
 use crate::provenance::causes::strings::Texts;
 use crate::specification::Model;
 pub(crate) use crate::specification::kv::Kv;
 pub use crate::specification::kv::KvOp;
+
+/// The most gets in a proof with which each weakened write is compared.
+const FEW_GETS: usize = 8;
 
 const PIECE: Shape = Shape { expected: "a string", fits: |_, value| value.is_string() };
 const TEXT: Shape = Shape { expected: "a string", fits: |_, value| value.is_null() || value.is_string() };
@@ -90,6 +97,26 @@ impl Vocabulary for Kv {
             ("get", _) => None,
             _ => return Err(self.unknown(operation)),
         })
+    }
+
+    /// Returns a test of whether a weakened write occurs in a string that a `strong` get returned.
+    fn can_help(&self, strong: &[&KvOp]) -> impl Fn(&KvOp) -> bool {
+        let texts =
+            strong.iter().filter_map(|op| if let KvOp::Get(text) = op { Some(text.as_str()) } else { None });
+        // Many strings would take longer to test than the writes take to search.
+        let texts = Some(Vec::from_iter(texts)).filter(|texts| texts.len() <= FEW_GETS);
+        move |op| {
+            let is_in = |text: &&str| match op {
+                KvOp::Put(piece) => text.starts_with(piece.as_str()),
+                KvOp::Append(piece) | KvOp::Get(piece) => text.contains(piece.as_str()),
+            };
+            texts.as_ref().is_none_or(|texts| texts.iter().any(is_in))
+        }
+    }
+
+    fn decide(&self, jobs: &[Job<KvOp>], limits: Limits) -> (Option<Answer>, u64) {
+        let (answer, steps) = chains::decide(jobs, limits).unzip();
+        (answer, steps.unwrap_or_default())
     }
 
     fn narrowed<'a>(&'a self, jobs: &[Job<KvOp>]) -> impl Model<Op = KvOp> + 'a {

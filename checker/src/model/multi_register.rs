@@ -16,6 +16,7 @@ mod versions;
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
+use rustc_hash::FxHashSet;
 use serde_json::{Value, json};
 
 use super::descriptor::{
@@ -166,6 +167,12 @@ impl Vocabulary for MultiRegister {
             txn.reads().filter(|&(_, value)| value != ABSENT).for_each(each);
         };
         find_unexplained(jobs, written, read)
+    }
+
+    /// Returns a test of whether a weakened transaction writes a value that a `strong` one reads.
+    fn can_help(&self, strong: &[&Txn]) -> impl Fn(&Txn) -> bool {
+        let read: FxHashSet<(Symbol, Symbol)> = strong.iter().flat_map(|txn| txn.reads()).collect();
+        move |txn| txn.writes().any(|write| read.contains(&write))
     }
 
     fn decide(&self, jobs: &[Job<Txn>], limits: Limits) -> (Option<Answer>, u64) {

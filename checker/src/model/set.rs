@@ -9,7 +9,7 @@
 //! A read that returns an element twice is impossible in every state.
 //!
 //! A set that only grows is decided without a search (`precedence`). If there are removes, `removals` first looks for
-//! stale reads, and a search decides the rest.
+//! stale reads, and `lifetimes` for an order in which each element is present for one period. The general search decides the rest.
 //!
 //! # Tightening
 //!
@@ -32,8 +32,11 @@
 //! responses.
 
 mod groups;
+mod lifetimes;
 mod precedence;
 mod removals;
+
+use std::cmp::Reverse;
 
 use groups::Grouped;
 use precedence::Precedence;
@@ -44,6 +47,7 @@ use super::descriptor::{
     ANY, Access, Descriptor, ELEMENTS, FinalState, Function, Initial, ModelKind, READS_AND_WRITES,
     Replicated, Staleness, for_each_element, one, replica_read,
 };
+use crate::collections::index_sort::IndexSort;
 use crate::history::{Moment, Operation, Outcome};
 use crate::linearizability::general::{Answer, END, Job, Limits};
 use crate::linearizability::modelled::{
@@ -51,7 +55,7 @@ use crate::linearizability::modelled::{
 };
 use crate::provenance::ObjectKind;
 use crate::specification::Model;
-use crate::specification::register::Symbol;
+use crate::specification::register::{Symbol, symbol};
 pub use crate::specification::set::{Elements, Set, SetOp};
 
 pub(super) const FUNCTIONS: &[Function] = &[
@@ -103,9 +107,8 @@ impl Vocabulary for Set {
                 None => None,
                 Some(Value::Null) => Some(Said::look(SetOp::read(Elements::default()))),
                 Some(Value::Array(elements)) => {
-                    let mut read = Elements::default();
-                    let once = elements.iter().filter(|element| read.insert(names.part(element))).count();
-                    let twice = once < elements.len();
+                    let read: Elements = elements.iter().map(|element| names.part(element)).collect();
+                    let twice = read.iter().count() < elements.len();
                     Some(Said::look(if twice { SetOp::Never } else { SetOp::read(read) }))
                 }
                 Some(other) => return Err(self.shape(operation, "a list of elements", other)),
@@ -186,9 +189,11 @@ impl Vocabulary for Set {
         }
     }
 
-    fn decide(&self, jobs: &[Job<SetOp>], _: Limits) -> (Option<Answer>, u64) {
+    fn decide(&self, jobs: &[Job<SetOp>], limits: Limits) -> (Option<Answer>, u64) {
         let is_plain = |job: &Job<SetOp>| !matches!(job.op, SetOp::Remove(_)) && (job.must || job.ret == END);
-        (jobs.iter().all(is_plain).then_some(Answer::Linearizable), 0)
+        let (is_found, steps) =
+            if jobs.iter().all(is_plain) { (true, 0) } else { lifetimes::find(jobs, limits.steps / 2) };
+        (is_found.then_some(Answer::Linearizable), steps)
     }
 
     fn narrowed<'a>(&'a self, jobs: &[Job<SetOp>]) -> impl Model<Op = SetOp> + 'a {
@@ -253,7 +258,8 @@ fn drop_constants(jobs: &mut Vec<Job<SetOp>>, known: &[Element]) {
     jobs.retain(|job| !matches!(job.op, SetOp::Add(element) if constants.has(element)));
     for job in jobs {
         if let SetOp::Read { shown, .. } = &mut job.op {
-            constants.iter().for_each(|element| shown.remove(element));
+            let left = shown.without([&constants]).collect();
+            *shown = left;
         }
     }
 }
@@ -309,16 +315,19 @@ fn elements(jobs: &[Job<SetOp>]) -> Vec<Element> {
             SetOp::Never => {}
         }
     }
-    for job in jobs.iter().filter(|job| job.must) {
+    // With the reads in this order, the first that lacks an element is the last to be invoked.
+    let mut reads: Vec<&Job<SetOp>> = jobs.iter().filter(|job| job.must).collect();
+    reads.index_sort_by_key(|job| Reverse(job.call));
+    let mut never_hidden: Vec<Symbol> = (0..symbol(elements.len())).collect();
+    for job in reads {
         let SetOp::Read { shown, open } = &job.op else { continue };
-        for (at, element) in (0..).zip(&mut elements) {
-            if shown.has(at) {
-                let first = element.first_shown.get_or_insert(job.ret);
-                *first = job.ret.min(*first);
-            } else if !open.has(at) {
-                element.is_hidden = true;
-                element.last_hidden = element.last_hidden.max(job.call);
-            }
+        for element in shown.iter() {
+            let first = elements[element as usize].first_shown.get_or_insert(job.ret);
+            *first = job.ret.min(*first);
+        }
+        for hidden in never_hidden.extract_if(.., |&mut element| !shown.has(element) && !open.has(element)) {
+            let element = &mut elements[hidden as usize];
+            (element.is_hidden, element.last_hidden) = (true, job.call);
         }
     }
     elements

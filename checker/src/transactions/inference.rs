@@ -84,10 +84,21 @@ pub(crate) fn infer(
             continue;
         }
 
-        let decision = if strength == wanted {
-            decide(&history, strength, budget)
-        } else if is_shortcut(strength, wanted) || wanted.includes(strength) {
-            decide(&history, strength, &brief_budget(budget, members.len()))
+        // The few transactions that refute a stronger level often refute this one too, which saves a search of all.
+        let refutes = |stronger: &Refutation| {
+            let members = Some(stronger.members(parsed)).filter(|members| members.len() <= MINIMIZED)?;
+            let few = Subhistory::new(parsed, versions, &members, excluded);
+            Some(decide(&few, strength, &brief_budget(budget, 0)))
+                .filter(|decision| matches!(decision, Decision::Refuted(_)))
+        };
+        let decision = if strength == wanted || is_shortcut(strength, wanted) || wanted.includes(strength) {
+            let budget = if strength == wanted { *budget } else { brief_budget(budget, members.len()) };
+            inferred
+                .refutations
+                .iter()
+                .rev()
+                .find_map(refutes)
+                .unwrap_or_else(|| decide(&history, strength, &budget))
         } else {
             Decision::Unknown
         };

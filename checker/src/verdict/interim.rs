@@ -8,13 +8,14 @@ use super::features::FeatureSupport;
 use super::summands::Summands;
 use crate::finding::Finding;
 
-/// Receives the findings of a running check, from any thread. The check's own result does not depend on it.
+/// Receives the findings of a running check, from any thread, and tells the check which of them fail the run.
 ///
-/// It keeps one finding of each name, which is all that a verdict needs. The default keeps nothing.
+/// It keeps one finding of each name, which is all that a verdict needs. The default keeps nothing, and asks for all findings.
 #[derive(Default)]
 pub struct Interim<'a> {
     findings: Mutex<Vec<Finding>>,
     publish: Option<Publish<'a>>,
+    fails: Option<Fails<'a>>,
     /// The outcomes of the history's cases, if it has any.
     pub(crate) cases: OnceLock<Cases>,
     /// The optional features that the workload has tried.
@@ -24,11 +25,22 @@ pub struct Interim<'a> {
 }
 
 type Publish<'a> = &'a (dyn Fn(&[Finding]) + Sync);
+type Fails<'a> = &'a (dyn Fn(&Finding) -> bool + Sync);
 
 impl<'a> Interim<'a> {
     /// An `Interim` that calls `publish` with all its findings whenever one is added.
     pub(crate) fn new(publish: Publish<'a>) -> Self {
         Self { publish: Some(publish), ..Self::default() }
+    }
+
+    /// The same `Interim`, which answers [`Self::fails`] with `fails`.
+    pub(crate) fn failing(self, fails: Fails<'a>) -> Self {
+        Self { fails: Some(fails), ..self }
+    }
+
+    /// Whether `finding` is certain to fail the run, whatever name it ends up with, so that further findings matter little.
+    pub(crate) fn fails(&self, finding: &Finding) -> bool {
+        self.fails.is_some_and(|fails| fails(finding))
     }
 
     /// Publishes a provisional finding as soon as a violation is known, before its proof is shrunk and its cause named.

@@ -1,11 +1,12 @@
 //! Histories of global tables for each anomaly, for what is allowed, and for the figures.
 
 use growler_checker::history::{Consistency, Event, EventType, HistoryBuilder, Process};
-use growler_checker::infer_model;
-use growler_checker::verdict::{Report, Validity};
+use growler_checker::verdict::{Budget, Report, Validity};
+use growler_checker::{checks_for, infer_model};
 use serde_json::{Value, json};
 
 use super::{check, names};
+use crate::support::CheckEvents;
 
 /// Operations in sequence, each a region, an action and a value (`-` for none). The actions are `w` write, `?` indeterminate
 /// write, `x` failed write, `r` read, `f` final read before the deadline and `F` at it.
@@ -116,6 +117,40 @@ fn a_finding_cites_only_what_it_needs() {
     ] {
         assert!(found.explanation.contains(part), "{}", found.explanation);
     }
+}
+
+/// Each of the `rounds` has a put and a delete in one region, which the next region reads. Every other delete is indeterminate.
+fn long_key(rounds: std::ops::Range<usize>) -> String {
+    let round = |n: usize| {
+        let (home, next, delete) = (["A", "B", "C"][n % 3], ["B", "C", "A"][n % 3], ["w", "?"][n % 2]);
+        format!("{home}w{n} {next}r{n} {home}{delete}- {next}r- ")
+    };
+    rounds.map(round).collect()
+}
+
+#[test]
+fn a_long_key_takes_steps_in_proportion_to_its_length() {
+    let events = history(&(long_key(0..2000) + "AF- BF- CF-"));
+    let check = checks_for("global-table", "dynamodb-global").unwrap().remove(0);
+    let valid_with = |steps| check.report(&events, &Budget { steps, ..Budget::default() }).valid;
+    assert_eq!(valid_with(100 * 8000), Validity::Valid);
+    assert_eq!(valid_with(8000), Validity::Unknown);
+}
+
+#[test]
+fn a_stale_read_of_a_long_key_has_a_short_proof() {
+    let report =
+        run(&(long_key(0..600) + "Aw7000 Aw7001 Ar7000 Ar7001 " + &long_key(600..1000) + "AF- BF- CF-"));
+    assert_eq!((names(&report).as_str(), report.unknown.len()), ("stale-read", 0));
+    assert_eq!(report.findings[0].anomaly.ops, [4800, 4802, 4804]);
+}
+
+#[test]
+fn an_indeterminate_delete_is_kept_for_the_read_that_needs_it() {
+    // B's first absence must be C's delete, which can also go elsewhere, so that A's is left for the second.
+    let text = "A?- Cw1 Br1 Cw- Br- Bw2 Br- Bw3";
+    assert_eq!(run(&format!("{text} AF3 BF3 CF3")).valid, Validity::Valid);
+    assert_eq!(run(&format!("{text} Br- Bw4 AF4 BF4 CF4")).valid, Validity::Invalid);
 }
 
 #[test]

@@ -5,6 +5,8 @@ use growler_checker::verdict::Validity;
 use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
 
+use serde_json::{Value, json};
+
 use super::{any_sequence, check, names};
 use crate::oracle_scale::{is_full_sample, required, sample};
 
@@ -20,8 +22,9 @@ struct Op {
     ret: usize,
 }
 
-/// Replicas with arbitrary clocks, whose writes travel in any order. Each operation takes effect at a multiple of 100.
-fn simulate(rng: &mut ChaCha8Rng) -> Vec<Op> {
+/// Replicas with arbitrary clocks, whose writes travel in any order. Each operation takes effect at a multiple of 100. `puts`
+/// is the fraction of the writes that are no deletes. The more `fates` a write has, the likelier it is acknowledged.
+fn simulate(rng: &mut ChaCha8Rng, puts: f64, fates: usize) -> Vec<Op> {
     let regions = rng.random_range(2..=3);
     let writers = rng.random_range(1..=regions);
     let mut held = vec![((0, 0), None); regions];
@@ -36,9 +39,9 @@ fn simulate(rng: &mut ChaCha8Rng) -> Vec<Op> {
         let (call, ret) = (1000 + n * 100 - slack(), 1000 + n * 100 + slack());
         let mut op = Op { region, f: "read", value: held[region].1, outcome: EventType::Ok, call, ret };
         if is_write {
-            op = Op { f: "write", value: rng.random_bool(0.6).then_some(n as i64), ..op };
+            op = Op { f: "write", value: rng.random_bool(puts).then_some(n as i64), ..op };
             let version = ((held[region].0.0 + rng.random_range(1..4), n), op.value);
-            let fate = if n == 1 { 9 } else { rng.random_range(0..10) };
+            let fate = if n == 1 { 9 } else { rng.random_range(0..fates) };
             op.outcome = [EventType::Fail, EventType::Info, EventType::Info]
                 .get(fate)
                 .copied()
@@ -126,12 +129,67 @@ fn is_valid(ops: &[Op]) -> bool {
     })
 }
 
+/// Each acknowledged write that lost a conflict, with the winner, as the invocations of both: the first later read of its
+/// region that only concurrent or earlier writes of other regions explain.
+fn conflicts(ops: &[Op]) -> Vec<(usize, usize)> {
+    let mut ops: Vec<Op> = ops.iter().copied().filter(|op| op.outcome != EventType::Fail).collect();
+    ops.iter_mut().filter(|op| op.outcome == EventType::Info).for_each(|op| op.ret = usize::MAX);
+    ops.sort_by_key(|op| op.call);
+    let precedes = |one: &Op, other: &Op| one.region == other.region && one.ret < other.call;
+    let writes = || ops.iter().filter(|op| op.f == "write");
+    let conflict = |loser: &Op| {
+        ops.iter().filter(|read| read.f != "write" && precedes(loser, read)).find_map(|read| {
+            let sources = writes().filter(|write| {
+                write.value == read.value && write.call < read.ret && !precedes(write, loser)
+            });
+            let is_conflict =
+                sources.clone().all(|write| write.region != loser.region && write.call < loser.ret);
+            sources
+                .max_by_key(|write| write.ret)
+                .filter(|_| is_conflict)
+                .map(|winner| (loser.call, winner.call))
+        })
+    };
+    writes().filter_map(conflict).collect()
+}
+
+#[test]
+fn the_conflicts_are_those_of_their_definition() {
+    let mut count = 0;
+    for seed in 0..sample(10_000) {
+        let mut ops = simulate(&mut ChaCha8Rng::seed_from_u64(seed), 0.5, 10);
+        // Before the final reads, each time becomes the position of its event.
+        let mut points: Vec<_> =
+            ops.iter().zip(0..).flat_map(|(op, at)| [(op.call, false, at), (op.ret, true, at)]).collect();
+        points.sort_unstable();
+        for (position, &(_, is_end, at)) in points.iter().enumerate().filter(|(_, point)| point.0 < 9000) {
+            let op: &mut Op = &mut ops[at as usize];
+            *(if is_end { &mut op.ret } else { &mut op.call }) = position;
+        }
+        let report = check("global-table", &events(&ops));
+        let listed = report.stats["conflicts_without_skew"]["listed"].as_array().unwrap().iter();
+        let found: Value = listed.map(|loss| json!([loss["lost"]["op"], loss["won"]["op"]])).collect();
+        assert_eq!(found, json!(conflicts(&ops)), "seed {seed}: {ops:#?}");
+        count += u64::from(found != json!([]));
+    }
+    assert!(count > required(1000), "{count}");
+}
+
 #[test]
 fn the_check_agrees_with_the_oracle() {
+    agrees_with_the_oracle(15_000, 0.6, 10);
+}
+
+#[test]
+fn the_check_agrees_with_the_oracle_on_many_indeterminate_deletes() {
+    agrees_with_the_oracle(20_000, 0.4, 5);
+}
+
+fn agrees_with_the_oracle(histories: u64, puts: f64, fates: usize) {
     let (mut counts, mut found) = ([0; 2], String::new());
-    for seed in 0..sample(15_000) {
+    for seed in 0..sample(histories) {
         let rng = &mut ChaCha8Rng::seed_from_u64(seed);
-        let mut ops = simulate(rng);
+        let mut ops = simulate(rng, puts, fates);
         assert_eq!(check("global-table", &events(&ops)).valid, Validity::Valid, "seed {seed}: {ops:#?}");
         for _ in 0..rng.random_range(1..=2) {
             let (target, source) = (ops[rng.random_range(0..ops.len())], ops[rng.random_range(0..ops.len())]);

@@ -248,6 +248,75 @@ fn a_stale_read_among_distinct_increments_with_timeouts_is_named_in_few_steps() 
     }
 }
 
+/// Sometimes makes a write indeterminate, and then applies it or not. Returns the call, and whether it took effect.
+fn unsure_write(f: &'static str, value: Value, rng: &mut ChaCha8Rng) -> (Call, bool) {
+    let is_acknowledged = rng.random_bool(0.75);
+    ((f, value.clone(), is_acknowledged.then_some(value)), is_acknowledged || rng.random_bool(0.5))
+}
+
+#[test]
+fn a_set_with_removes_timeouts_and_many_clients_is_ordered_in_few_steps() {
+    for seed in 0..3 {
+        let mut set = Vec::new();
+        let events = history(50, seed, |nth, rng| {
+            if rng.random_bool(0.3) {
+                return ("read", Value::Null, Some(json!(set)));
+            }
+            let at = (set.len() > 10).then(|| rng.random_range(0..set.len()));
+            let (f, element) = at.map_or(("add", nth), |at| ("remove", set[at]));
+            let (call, is_applied) = unsure_write(f, json!(element), rng);
+            match at {
+                Some(at) if is_applied => _ = set.remove(at),
+                None if is_applied => set.push(element),
+                _ => {}
+            }
+            call
+        });
+        assert_cost(&check("set", "linearizable", &events), Validity::Valid, "steps", 30_000);
+    }
+}
+
+#[test]
+fn a_string_of_unique_pieces_with_timeouts_and_many_clients_needs_no_search() {
+    let mut text = String::new();
+    let events = history(50, 1, |nth, rng| {
+        let (f, piece) = (["get", "get", "put", "append"][rng.random_range(0..4)], format!("<{nth}>"));
+        if f == "get" {
+            return (f, Value::Null, Some(json!(text)));
+        }
+        let (call, is_applied) = unsure_write(f, json!(piece), rng);
+        if is_applied {
+            text = if f == "put" { piece } else { format!("{text}{piece}") };
+        }
+        call
+    });
+    assert_cost(&check("kv", "linearizable", &events), Validity::Valid, "steps", 4_000);
+}
+
+#[test]
+fn stale_reads_of_transactions_are_named_in_few_steps() {
+    let mut versions = vec![vec![Value::Null]; 4];
+    let events = history(10, 1, |nth, rng| {
+        let register = rng.random_range(0..4);
+        let versions = &mut versions[register];
+        if nth % 40 != 20 && rng.random_bool(0.6) {
+            versions.push(json!(nth));
+            return write("txn", json!([["w", register, nth]]));
+        }
+        let lag = if nth % 40 == 20 && nth > 200 && nth < 950 { 15 } else { 0 };
+        (
+            "txn",
+            json!([["r", register, null]]),
+            Some(json!([["r", register, versions[versions.len() - 1 - lag]]])),
+        )
+    });
+    let result = check("multi-register", "linearizable", &events);
+    assert_cost(&result, Validity::Invalid, "steps", 30_000);
+    assert!(
+        result.unknown.is_empty() && result.findings.iter().all(|finding| finding.name() == "stale-read")
+    );
+}
+
 #[test]
 fn timeouts_do_not_slow_a_bank_with_two_accounts() {
     let mut balance = 10_000;

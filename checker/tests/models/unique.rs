@@ -98,6 +98,79 @@ pub(crate) fn history(random: &mut ChaCha8Rng, model: &str) -> Vec<Event> {
     history.events()
 }
 
+/// A set in which most elements are added once, and removed by any number of operations. Most responses are right.
+pub(crate) fn removed(random: &mut ChaCha8Rng, _model: &str) -> Vec<Event> {
+    let (mut history, mut open, mut inside) = (HistoryBuilder::new(), Vec::new(), HashSet::new());
+    let (total, mut called, mut added) = (random.random_range(4..11), 0, 0_u64);
+    while called < total || !open.is_empty() {
+        if called < total && (open.is_empty() || random.random_bool(0.35)) {
+            let (f, element) = match random.random_range(0..10) {
+                0..3 => ("add", Some(added)),
+                3 => ("add", Some(random.random_range(0..=added))),
+                4..6 => ("remove", Some(random.random_range(0..added.max(1)))),
+                _ => ("read", None),
+            };
+            added += u64::from(f == "add" && element == Some(added));
+            history = history.invoke(called, f, json!(element));
+            open.push((called, f, element, None));
+            called += 1;
+            continue;
+        }
+        let at = random.random_range(0..open.len());
+        let (process, f, element, response) = &mut open[at];
+        if let Some(response) = response.take() {
+            history = if random.random_bool(0.15) {
+                history.info(*process)
+            } else {
+                history.ok(*process, response)
+            };
+            open.remove(at);
+            continue;
+        }
+        *response = Some(match *element {
+            Some(element) => {
+                _ = if *f == "add" { inside.insert(element) } else { inside.remove(&element) };
+                json!(element)
+            }
+            None => (0..added)
+                .filter(|element| inside.contains(element) != random.random_bool(0.15))
+                .collect::<Value>(),
+        });
+    }
+    history.events()
+}
+
+/// A string whose pieces are all different. A get returns a state that the writes invoked so far can leave in some order.
+pub(crate) fn pieces(random: &mut ChaCha8Rng, _model: &str) -> Vec<Event> {
+    let (mut history, mut open, mut writes) = (HistoryBuilder::new(), Vec::new(), Vec::new());
+    let (total, mut called) = (random.random_range(3..10), 0);
+    while called < total || !open.is_empty() {
+        if called < total && (open.is_empty() || random.random_bool(0.45)) {
+            let f = ["put", "append", "append", "get", "get"][random.random_range(0..5)];
+            let piece = (f != "get").then(|| format!("<{called}>"));
+            writes.extend(piece.clone().map(|piece| (f, piece)));
+            history = history.invoke(called, f, json!(piece));
+            open.push((called, piece));
+            called += 1;
+            continue;
+        }
+        let (process, piece) = open.remove(random.random_range(0..open.len()));
+        if writes.len() > 1 && random.random_bool(0.2) {
+            let at = random.random_range(1..writes.len());
+            writes.swap(at - 1, at);
+        }
+        let applied = writes.iter().filter(|_| random.random_bool(0.85));
+        let text = applied
+            .fold(String::new(), |text, (f, piece)| if *f == "put" { piece.clone() } else { text + piece });
+        history = match random.random_range(0..20) {
+            0 => history.fail(process),
+            1..4 => history.info(process),
+            _ => history.ok(process, piece.unwrap_or(text)),
+        };
+    }
+    history.events()
+}
+
 /// A FIFO queue with up to two drains, which may overlap each other and the other operations. Now and then an element
 /// is enqueued again.
 pub(crate) fn drained(random: &mut ChaCha8Rng, _model: &str) -> Vec<Event> {

@@ -230,6 +230,20 @@ fn one_lost_transfer_is_found_at_a_cost_that_is_near_linear() {
 }
 
 #[test]
+fn a_weaker_level_takes_no_more_steps_for_a_history_in_real_time() {
+    let events = Simulation { operations: 1_000, ..USUAL }.history(0);
+    let steps = |level| {
+        let report = &super::levels::evaluated_from(&events, level, None).reports["transfers"];
+        assert_eq!(report.valid, Validity::Valid, "{level}");
+        report.stats["steps"].as_u64().unwrap()
+    };
+    let strict = steps("strict-serializable");
+    for level in ["strong-session-serializable", "serializable", "snapshot-isolation"] {
+        assert!(steps(level) <= strict, "{level}");
+    }
+}
+
+#[test]
 fn a_search_that_gives_up_is_not_valid() {
     let result = Transfers::default().report(&USUAL.history(0), &Budget { steps: 100, ..Budget::default() });
     assert_eq!(result.valid, Validity::Unknown);

@@ -150,6 +150,20 @@ fn a_value_with_two_writers_leads_to_no_cause() {
 }
 
 #[test]
+fn a_chain_of_many_sessions_needs_little_memory_and_still_carries_its_cause() {
+    let mut history = number(HistoryBuilder::new().on("a").write(0, 1), 1).on("b");
+    for session in 0..3000 {
+        history = number(history.write(session, session + 1), session as i64 + 1);
+        history = number(history.read(session + 1, session + 1), session as i64 + 1);
+    }
+    let report = |history: HistoryBuilder| {
+        Causal::default().report(&history.events(), &Budget { bytes: 40_000, ..Budget::default() }).valid
+    };
+    assert_eq!(report(history.clone()), Validity::Valid);
+    assert_eq!(report(history.on("a").read(3000, ())), Validity::Invalid);
+}
+
+#[test]
 fn vectors_that_do_not_fit_are_unknown() {
     let events = clock(album().read(2, ()), "", "").events();
     let small = Causal::default().report(&events, &Budget { steps: 1, bytes: 10 });

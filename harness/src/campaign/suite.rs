@@ -31,14 +31,12 @@ mod run;
 mod salvage;
 mod shard;
 
-use std::fs::File;
-use std::io::Read;
 use std::path::Path;
 
 use anyhow::{Context, anyhow};
 use growler_results::Results;
+use growler_results::files::input::read_text;
 use growler_results::files::suite::{Row, Run, Shard, SuiteFile};
-use growler_results::text::encoding::decode_text;
 
 pub(crate) use dry_run::outlook;
 pub(crate) use file::{RESERVED, Seeds};
@@ -50,7 +48,7 @@ pub(crate) use run::run;
 use self::matrix::FlatOptions;
 use crate::spec::{Arguments, BaselineOptions, TestSpec};
 
-const BYTES_MAX: u64 = 1 << 20;
+const FILE_MIB_MAX: u64 = 1;
 
 /// What the command line sets instead of the file.
 #[derive(Debug, Default)]
@@ -114,11 +112,7 @@ pub fn rows_of_suite(text: &str) -> anyhow::Result<usize> {
 /// Reads a suite's file, and parses it.
 pub(crate) fn read(path: &Path, overrides: Overrides) -> anyhow::Result<Ready> {
     let name = path.display().to_string();
-    let mut bytes = Vec::new();
-    let file = File::open(path).with_context(|| name.clone())?;
-    file.take(BYTES_MAX + 1).read_to_end(&mut bytes).with_context(|| name.clone())?;
-    anyhow::ensure!(bytes.len() as u64 <= BYTES_MAX, "{name}: a suite file cannot exceed 1 MiB");
-    let text = decode_text(&bytes).with_context(|| name.clone())?;
+    let text = read_text(path, FILE_MIB_MAX).with_context(|| name.clone())?;
     parse_with(&name, &text, overrides)
 }
 

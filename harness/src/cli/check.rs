@@ -320,6 +320,10 @@ impl CheckCommand {
             None => Plan::new(history, &options).usage()?,
         };
         plan.checks.extend(test.and_then(|test| durability(test, &model, promise)));
+        let Expectations { allow, expect } = self.expectations(run);
+        if expect.is_empty() && test.is_none_or(|test| test.baseline.is_none()) {
+            plan.fail_unless(&allow);
+        }
         let mut remarks = Vec::new();
         if test.is_some_and(|test| !test.has_external_client())
             && loaded.recording.outcomes.counts().ok > 0

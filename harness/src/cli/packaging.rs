@@ -1,6 +1,6 @@
 //! Shell completions and manual pages. Both are generated from the same definitions as `--help`.
 
-use std::io::{ErrorKind, Write};
+use std::io::Write;
 use std::path::PathBuf;
 
 use clap::{Args, CommandFactory};
@@ -9,6 +9,7 @@ use growler_results::verdict::Verdict;
 
 use super::Cli;
 use crate::error::{Blame, CommandError};
+use crate::terminal::check_written;
 
 /// Options of `growler completions`.
 #[derive(Debug, Args)]
@@ -21,10 +22,8 @@ impl CompletionsCommand {
     pub(crate) fn run(&self) -> Result<Verdict, CommandError> {
         let mut script = Vec::new();
         clap_complete::generate(self.shell, &mut Cli::command(), "growler", &mut script);
-        match std::io::stdout().lock().write_all(&script) {
-            Err(e) if e.kind() != ErrorKind::BrokenPipe => Err(e).environment(),
-            _ => Ok(Verdict::Pass),
-        }
+        check_written(std::io::stdout().lock().write_all(&script));
+        Ok(Verdict::Pass)
     }
 }
 

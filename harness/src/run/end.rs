@@ -219,7 +219,7 @@ impl Ending {
         if let Some(planning) = self.planning() {
             plan = Some(memory.guard(planning).await);
         }
-        let Some(Ok(Ok(plan))) = plan else {
+        let Some(Ok(Ok(mut plan))) = plan else {
             let mut unchecked = Evaluation::default();
             spec.workload.model.clone_into(&mut unchecked.model);
             unchecked.promise.clone_from(&spec.promise);
@@ -231,6 +231,9 @@ impl Ending {
             return unchecked;
         };
 
+        if !spec.needs_all_findings() {
+            plan.fail_unless(&spec.options.allow);
+        }
         let checks = Checks {
             plan,
             memory: Some(memory),

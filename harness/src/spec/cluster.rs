@@ -26,6 +26,7 @@ mod vars;
 mod written_node;
 
 use std::collections::BTreeMap;
+use std::net::Ipv4Addr;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -36,13 +37,14 @@ use serde::{Deserialize, Deserializer};
 use toml::Spanned;
 
 use super::hint::FileKind;
+use super::sizes::check_nodes;
 use super::{Endpoints, toml_file};
 use crate::mechanism::Mechanism;
 use agent::AgentKeys;
 use compose::{ComposeFile, starter};
 pub(crate) use compose::{container_name, with_host};
 pub(crate) use condition::{Condition, HttpProbe};
-use growler_results::text::encoding::decode_text;
+use growler_results::files::input::read_text;
 pub(crate) use maintenance::Maintenance;
 use membership::MembershipCommands;
 pub(crate) use own_fault::HealCheck;
@@ -50,9 +52,12 @@ use own_fault::OwnFault;
 use route::SharedEndpoint;
 pub(crate) use route::{LeaderOnly, judges_errors};
 pub(crate) use support::needs;
+use template_context::Examples;
 pub(crate) use template_context::{Addresses, Member, Ports, Variables};
 pub(crate) use vars::Vars;
 use written_node::WrittenNode;
+
+const FILE_MIB_MAX: u64 = 1;
 
 const FAILOVER: Duration = Duration::from_secs(3);
 
@@ -252,11 +257,17 @@ fn time<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Duration>, 
 struct Text<'a> {
     name: String,
     text: &'a str,
+    line_ends: Vec<usize>,
 }
 
-impl Text<'_> {
+impl<'a> Text<'a> {
+    fn new(path: &Path, text: &'a str) -> Self {
+        let line_ends = text.match_indices('\n').map(|(at, _)| at).collect();
+        Self { name: path.display().to_string(), text, line_ends }
+    }
+
     fn at<T>(&self, what: &Spanned<T>) -> String {
-        format!("{}:{}", self.name, toml_file::line_of(self.text, what))
+        format!("{}:{}", self.name, self.line_ends.partition_point(|end| *end < what.span().start) + 1)
     }
 
     /// Checks that the template of the key `what` renders with a node's `variables`. Returns it unrendered.
@@ -301,7 +312,8 @@ impl ClusterFile {
 
     /// Reads the file as if it had no `tear-down`, for a command that only heals.
     pub(crate) fn read_without_tear_down(path: &Path, vars: &[(String, String)]) -> anyhow::Result<Self> {
-        let text = Text { name: path.display().to_string(), text: &Self::read_text(path)? };
+        let text = Self::read_text(path)?;
+        let text = Text::new(path, &text);
         let written = Written { tear_down: None, ..toml_file::read(&text.name, text.text)? };
         Self::validate(path, text, written, vars)
     }
@@ -310,13 +322,14 @@ impl ClusterFile {
         if starter::is_compose_file(path) && path.is_file() {
             return Err(starter::print_draft(path));
         }
-        let option = || format!("--cluster {}", path.display());
-        let bytes = std::fs::read(path).with_context(option)?;
-        Ok(decode_text(&bytes).with_context(option)?.into_owned())
+        // A run's copy spells some values at greater length than its original.
+        let is_copy = path.with_file_name("test.json").is_file();
+        let mib = if is_copy { 8 * FILE_MIB_MAX } else { FILE_MIB_MAX };
+        read_text(path, mib).with_context(|| format!("--cluster {}", path.display()))
     }
 
     fn parse(path: &Path, text: &str, vars: &[(String, String)]) -> anyhow::Result<Self> {
-        let text = Text { name: path.display().to_string(), text };
+        let text = Text::new(path, text);
         let written = toml_file::read(&text.name, text.text)?;
         Self::validate(path, text, written, vars)
     }
@@ -327,16 +340,18 @@ impl ClusterFile {
         written: Written,
         vars: &[(String, String)],
     ) -> anyhow::Result<Self> {
-        let names: Vec<String> = written.nodes.keys().map(|name| name.get_ref().clone()).collect();
-        if names.is_empty() {
+        if written.nodes.is_empty() {
             bail!("{}: no [nodes.NAME] section: a cluster needs at least one node", text.name);
         }
+        check_nodes(written.nodes.len()).with_context(|| text.name.clone())?;
         let vars = written.vars.clone().with(vars).with_context(|| text.name.clone())?;
         let document: serde_json::Value = toml::from_str(text.text).unwrap_or_default();
         vars.register_secrets(&document);
         let home = copy::home(path, text.text, &document, &vars)?;
         let has_compose = written.compose.is_some();
-        let example = |index, ports: &Ports| match Variables::example(&names, index, ports, &vars) {
+        let names = written.nodes.keys().map(|name| (name.get_ref().clone(), Ipv4Addr::LOCALHOST));
+        let examples = Examples::new(names, &vars);
+        let example = |index, ports: &Ports| match examples.of(index, ports) {
             example if has_compose => example.in_project("project"),
             example => example,
         };

@@ -2,6 +2,7 @@
 //!
 //! A *plan* lists faults with their times, or *scenarios*: sequences of faults that wait for the cluster's reactions.
 
+use std::io::ErrorKind;
 use std::ops::Range;
 use std::path::Path;
 
@@ -13,7 +14,7 @@ use growler_nemesis::scenario::step::Scenario;
 use growler_nemesis::scenario::stored_plan::StoredPlan;
 use growler_nemesis::stage::Capability;
 use growler_plan::{CRASH_POINT, FaultEntry, Plan};
-use growler_results::text::encoding::decode_text;
+use growler_results::files::input::read_json_text;
 use serde::Deserialize;
 use serde_json::Value;
 
@@ -53,8 +54,13 @@ impl PlanFile {
             What::Recipes.check(name).context("--plan: there is no such file, and")?;
         }
 
-        let bytes = std::fs::read(path).with_context(|| format!("--plan {}", path.display()))?;
-        let text = &decode_text(&bytes).with_context(|| format!("{} is not a fault plan", path.display()))?;
+        let text = &read_json_text(path).map_err(|e| {
+            let context = match e.kind() {
+                ErrorKind::InvalidData => format!("{} is not a fault plan", path.display()),
+                _ => format!("--plan {}", path.display()),
+            };
+            anyhow!(e).context(context)
+        })?;
         let written: Value = serde_json::from_str(text).unwrap_or_default();
         let stored: StoredPlan = serde_json::from_str(text).with_context(|| {
             let unit = if written.is_object() && written["scenarios"].is_null() {

@@ -207,12 +207,8 @@ fn check_values(options: &TestOptions) -> anyhow::Result<()> {
     if !options.var.is_empty() && options.cluster.is_none() {
         bail!("--var sets a variable of a cluster file, and needs --cluster");
     }
-    if options.concurrency == Some(0) {
-        bail!("--concurrency 0: at least one client is needed");
-    }
-    if options.keys == 0 {
-        bail!("--keys 0: at least one key is needed");
-    }
+    super::sizes::check_load(options.concurrency_or_default(), options.keys)?;
+    super::sizes::check_nodes(options.endpoint.len()).context("--endpoint")?;
     if options.ops_per_key == 0 {
         bail!("--ops-per-key 0: a key must live for at least one operation");
     }

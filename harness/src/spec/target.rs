@@ -14,7 +14,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use anyhow::bail;
+use anyhow::{Context, bail};
 use growler_checker::collections::collect_tree::CollectTree;
 use growler_checker::convergence::write_order::settled::Deployment;
 use growler_nemesis::fault::properties::Property;
@@ -29,6 +29,7 @@ pub(crate) use endpoints::Endpoints;
 pub(crate) use topology::{NodeState, StoreNode, Topology};
 
 use self::endpoints::node_names;
+use super::sizes::check_nodes;
 use super::{ClusterFile, TestOptions, What};
 use crate::terminal::counted;
 
@@ -302,6 +303,7 @@ impl Store {
         if nodes == 0 {
             bail!("--nodes 0: at least one node is needed");
         }
+        check_nodes(nodes).context("--nodes")?;
         set.iter().try_for_each(|(name, _)| What::Settings.check(name))?;
         let settings = complete_settings(style, nodes, &set.iter().cloned().collect_tree())?;
         let found: Vec<Bug> =
@@ -322,7 +324,9 @@ impl Store {
             bail!("--regions: only the leader store has regions");
         }
         topology.check(self.nodes)?;
-        Ok(Self { topology, ..self })
+        let store = Self { topology, ..self };
+        check_nodes(store.size()).context("--nodes, in all cells or regions and with spares")?;
+        Ok(store)
     }
 
     /// Whether the store can make backups: only in leader mode without cells, since a restored table might belong to another cell

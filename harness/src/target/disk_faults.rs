@@ -4,22 +4,18 @@
 //! to its nodes. A *window* is one of the consecutive runs of a *watch* (`growler watch`).
 
 use std::collections::BTreeMap;
-use std::fs::File;
-use std::io::{BufRead, BufReader, Seek, SeekFrom};
 use std::path::PathBuf;
 use std::time::Instant;
 
 use growler_nemesis::cluster::DiskEvent;
 use growler_plan::NodeName;
+use growler_results::files::log_search::LogSearch;
 use growler_results::files::node_log::capture_time;
-use growler_results::text::redaction::known::masked_output;
 use growler_results::verdict::node_events::{Action, NodeEvent, Time};
 use parking_lot::Mutex;
 
 use super::interventions::Interventions;
 use crate::clock::RunClock;
-
-const ALARM_CHARS_MAX: usize = 300;
 
 /// The length of a log when a disk fault began or ended. The lines' timestamps are too coarse to tell which came first.
 #[derive(Debug, Clone)]
@@ -41,7 +37,7 @@ pub(crate) struct DiskFaults {
     faults: Interventions,
     boundaries: Mutex<BTreeMap<NodeName, Vec<Boundary>>>,
     failed_starts: Mutex<Vec<FailedStart>>,
-    /// The length of the whole lines of each log that a preview has read.
+    /// The offset in each log at which the next preview begins.
     previewed: Mutex<BTreeMap<NodeName, u64>>,
 }
 
@@ -101,36 +97,34 @@ impl DiskFaults {
         alarms
     }
 
-    /// The alarms from `offset` on, and the offset of the last line, which may be incomplete.
+    /// The alarms from `offset` on, and the offset at which the next search must begin.
     fn alarms(
         &self,
         node: &str,
         texts: &[String],
         boundaries: &[Boundary],
-        mut offset: u64,
+        offset: u64,
         clock: RunClock,
     ) -> (Vec<NodeEvent>, u64) {
-        let open = |path| {
-            File::open(path).and_then(|mut file| file.seek(SeekFrom::Start(offset)).map(|_| file)).ok()
+        let open = |path: &PathBuf| {
+            LogSearch::open(path, texts.iter().map(String::as_str)).ok().map(LogSearch::with_last_line)
         };
         let path = self.logs.get(node).filter(|_| !texts.is_empty());
-        let Some((path, file)) = path.zip(path.and_then(open)) else { return (Vec::new(), offset) };
+        let Some((path, search)) = path.zip(path.and_then(open)) else { return (Vec::new(), offset) };
 
         let mut alarms = BTreeMap::new();
-        let mut last_line = offset;
-        for bytes in BufReader::new(file).split(b'\n').map_while(Result::ok) {
-            last_line = offset;
-            let line = String::from_utf8_lossy(&bytes) + "\n";
-            let passed = boundaries.partition_point(|boundary| boundary.length <= offset);
-            if !alarms.contains_key(&passed) && texts.iter().any(|text| line.contains(text)) {
-                let captured = capture_time(path, offset).map_or_else(|| clock.now(), Time::from_ns);
-                let at = between(captured, boundaries[..passed].last(), boundaries.get(passed), clock);
-                let line = masked_output(line.trim()).chars().take(ALARM_CHARS_MAX).collect();
-                alarms.insert(passed, NodeEvent::Alarm { node: node.to_owned(), at, line });
-            }
-            offset += bytes.len() as u64 + 1;
+        let mut from = offset;
+        while let Ok(Some((found, _))) = search.find(from) {
+            let (start, line) = search.quote(found).unwrap_or((found, String::new()));
+            let passed = boundaries.partition_point(|boundary| boundary.length <= start);
+            let captured = capture_time(path, start).map_or_else(|| clock.now(), Time::from_ns);
+            let at = between(captured, boundaries[..passed].last(), boundaries.get(passed), clock);
+            alarms.entry(passed).or_insert(NodeEvent::Alarm { node: node.to_owned(), at, line });
+
+            let Some(next) = boundaries.get(passed) else { break };
+            from = next.length.max(found + 1);
         }
-        (alarms.into_values().collect(), last_line)
+        (alarms.into_values().collect(), search.resumption().max(offset))
     }
 }
 

@@ -4,13 +4,13 @@
 //! gets them or a node logs them, so a store that crashes by its own fault is not excused.
 
 use std::fs::File;
-use std::io::{BufRead, BufReader};
 use std::path::Path;
 use std::sync::OnceLock;
 use std::time::Instant;
 
 use growler_nemesis::cluster::ClusterError;
 use growler_nemesis::process::StartError;
+use growler_results::files::log_search::LogSearch;
 use growler_results::files::node_log::capture_time;
 use growler_results::verdict::node_events::{NodeEvent, Time};
 use nix::errno::Errno;
@@ -67,15 +67,10 @@ fn full_disk(folder: &Path) -> Option<String> {
 /// A shortage event for the first line of the node's `log` that shows one of the errors in `SHORT`, as `(os error N)`. It is
 /// attributed to `node` only for `EMFILE`, and otherwise to the whole machine.
 pub(crate) fn found_in_log(log: &Path, node: &str) -> Option<NodeEvent> {
-    let texts = SHORT.map(|errno| (errno, format!("(os error {})", errno as i32)));
+    let texts = SHORT.map(|errno| format!("(os error {})", errno as i32));
     // Search the whole log, since routine events may follow the shortage for a long time.
-    let mut lines = BufReader::new(File::open(log).ok()?).split(b'\n').map_while(Result::ok);
-    let mut length = 0;
-    let errno = lines.find_map(|line| {
-        length += line.len() as u64 + 1;
-        let line = String::from_utf8_lossy(&line);
-        texts.iter().find(|(_, text)| line.contains(text)).map(|(errno, _)| *errno)
-    })?;
+    let (offset, text) = LogSearch::open(log, texts.iter().map(String::as_str)).ok()?.find(0).ok()??;
+    let errno = SHORT[text];
     let advice = match errno {
         Errno::EMFILE | Errno::ENFILE => "raise the limit of open files (`ulimit -n`)",
         _ => "free some space on the nodes' data disk, or point TMPDIR to another disk",
@@ -83,7 +78,7 @@ pub(crate) fn found_in_log(log: &Path, node: &str) -> Option<NodeEvent> {
     let reason = format!("node {node} ran out of system resources ({}): {advice}", errno.desc());
     // The nodes share the disk and the limits of the machine, but each has its own limit of open files.
     let node = (errno == Errno::EMFILE).then_some(node);
-    Some(shortage_event(node, Time::from_ns(capture_time(log, length - 1).unwrap_or(0)), reason))
+    Some(shortage_event(node, Time::from_ns(capture_time(log, offset).unwrap_or(0)), reason))
 }
 
 /// The errors that mean a shortage when a process starts.

@@ -6,7 +6,7 @@ use std::path::Path;
 
 use super::companion_folder::WORKLOADS;
 use super::run::{RunError, RunFolder, io_error, make_beside};
-use crate::history::Source;
+use crate::history::zstd_stream::Compressor;
 
 impl RunFolder {
     /// Replaces the history of each of the run's workloads with a compressed one.
@@ -26,15 +26,10 @@ impl RunFolder {
 fn compress(plain: &Path) -> io::Result<()> {
     let compressed = plain.with_extension("jsonl.zst");
     let mut draft = make_beside(&compressed, |path| File::create_new(path))?;
-    zstd::stream::copy_encode(File::open(plain)?, draft.as_file_mut(), zstd::DEFAULT_COMPRESSION_LEVEL)?;
+    let mut compressor = Compressor::new(draft.as_file_mut());
+    io::copy(&mut File::open(plain)?, &mut compressor)?;
+    compressor.finish()?;
     draft.as_file().sync_data()?;
-
-    // Readers take a file that expands too much for a decompression bomb, so a very repetitive history stays plain.
-    let is_readable = Source::open(draft.path())
-        .is_ok_and(|mut source| io::copy(&mut source.text, &mut io::sink()).is_ok());
-    if is_readable {
-        draft.persist(compressed)?;
-        fs::remove_file(plain)?;
-    }
-    Ok(())
+    draft.persist(compressed)?;
+    fs::remove_file(plain)
 }

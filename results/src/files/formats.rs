@@ -172,10 +172,28 @@ impl Format {
 /// # Errors
 /// [`ReadError`] when the file is missing or malformed.
 pub fn read(path: &Path, format: Option<Format>) -> Result<(Format, ReadHistory), ReadError> {
+    read_path(path, format, &mut Limits::NONE.whole())
+}
+
+/// Reads the history at `path` like [`read`]. Returns `None` if it does not fit in the memory of `limits`.
+///
+/// # Errors
+/// Those of [`read`].
+pub fn read_whole(path: &Path, limits: Limits) -> Result<Option<ReadHistory>, ReadError> {
+    let mut allowance = limits.whole();
+    let read = read_path(path, None, &mut allowance);
+    if allowance.is_spent() { Ok(None) } else { Ok(Some(read?.1)) }
+}
+
+fn read_path(
+    path: &Path,
+    format: Option<Format>,
+    allowance: &mut Allowance,
+) -> Result<(Format, ReadHistory), ReadError> {
     let mut input = Input::open(path, format)?;
     let Source { text, file, .. } = &mut input.source;
-    let history = read_within(text, file, input.parser, &mut Limits::NONE.whole())
-        .map_err(|error| input.with_advice(error))?;
+    let history =
+        read_within(text, file, input.parser, allowance).map_err(|error| input.with_advice(error))?;
     let is_packed = input.source.compressed && input.format == Format::Jsonl;
     Ok((if is_packed { Format::JsonlZst } else { input.format }, history))
 }
@@ -228,7 +246,7 @@ pub fn read_from(input: impl BufRead, file: &Path, format: Format) -> Result<Rea
 }
 
 /// Reads a history from UTF-8 text, and keeps only the events that fit in the memory budget `allowance`. JSON Lines
-/// ignore the budget. `file` names the input in errors.
+/// fail if some do not. `file` names the input in errors.
 fn read_within(
     input: impl BufRead,
     file: &Path,
@@ -237,7 +255,9 @@ fn read_within(
 ) -> Result<ReadHistory, ReadError> {
     let size = || file.metadata().map_or(0, |file| file.len());
     match format {
-        Format::Jsonl | Format::JsonlZst => read_lines(file, input).map(collect::number_json_names),
+        Format::Jsonl | Format::JsonlZst => {
+            read_lines(file, input, allowance).map(collect::number_json_names)
+        }
         Format::JsonArray => json_array::read(input, file, allowance).map(collect::number_json_names),
         Format::JepsenEdn => named(file, jepsen_edn::read(input, size(), Dialect::Jepsen, allowance)),
         Format::PorcupineKv => named(file, jepsen_edn::read(input, size(), Dialect::KeyValue, allowance)),

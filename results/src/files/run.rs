@@ -26,15 +26,14 @@ use std::io::{self, Read, Write};
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
-use growler_checker::history::{Full, Room};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use tempfile::NamedTempFile;
 
+use crate::files::input::read_json_text;
 use crate::files::schema::{SCHEMA, Versioned, too_new};
 use crate::files::write_permit::if_permitted;
 use crate::text::advice;
-use crate::text::encoding::decode_text;
 use crate::text::escape::json_file;
 use crate::text::values::is_name_character;
 use crate::verdict::Verdict;
@@ -94,6 +93,14 @@ pub enum RunError {
         /// What is wrong, and where.
         reason: String,
     },
+    /// A file of the run exceeds the size limit.
+    #[error("cannot read {}: {reason}", path.display())]
+    TooLarge {
+        /// The file.
+        path: PathBuf,
+        /// A clause that names the limit.
+        reason: String,
+    },
     /// A file of the run has a newer schema version than this growler reads.
     #[error(
         "{} was written by a newer growler (its schema is {schema}, and this one reads up to {SCHEMA}): update growler",
@@ -115,9 +122,11 @@ impl RunError {
         match self {
             Self::Io { source, .. } if source.kind() == io::ErrorKind::NotFound => Verdict::Usage,
             Self::Io { .. } | Self::InTheWay { .. } => Verdict::Environment,
-            Self::NotARun { .. } | Self::TestName { .. } | Self::Malformed { .. } | Self::Newer { .. } => {
-                Verdict::Usage
-            }
+            Self::NotARun { .. }
+            | Self::TestName { .. }
+            | Self::Malformed { .. }
+            | Self::TooLarge { .. }
+            | Self::Newer { .. } => Verdict::Usage,
         }
     }
 }
@@ -294,21 +303,19 @@ impl RunFolder {
 ///
 /// # Errors
 /// [`RunError::Io`] when it cannot be read, [`RunError::Newer`] when only a newer growler can read it,
-/// [`RunError::Malformed`] when it is not valid.
+/// [`RunError::TooLarge`] when it exceeds the size limit, [`RunError::Malformed`] when it is not valid.
 pub fn read_json<T: DeserializeOwned>(path: &Path) -> Result<Option<T>, RunError> {
     let malformed = |reason| RunError::Malformed { path: path.to_owned(), reason };
-    let mut bytes = Vec::new();
-    match fs::File::open(path).and_then(|file| file.take(JSON_BYTES_MAX + 1).read_to_end(&mut bytes)) {
-        Ok(_) => {}
+    let text = match read_json_text(path) {
+        Ok(text) => text,
         Err(e) if e.kind() == io::ErrorKind::NotFound => return Ok(None),
+        Err(e) if e.kind() == io::ErrorKind::InvalidData => return Err(malformed(e.to_string())),
+        Err(source) if source.kind() == io::ErrorKind::FileTooLarge => {
+            return Err(RunError::TooLarge { path: path.to_owned(), reason: source.to_string() });
+        }
         Err(e) => return Err(io_error("read", path)(e)),
-    }
-    if bytes.len() as u64 > JSON_BYTES_MAX {
-        return Err(malformed("it exceeds the 32 MiB limit for run files other than the history".to_owned()));
-    }
-    let text = decode_text(&bytes).map_err(|e| malformed(e.to_string()))?;
+    };
     let bytes = text.as_bytes();
-    check_room(bytes).map_err(|full| malformed(full.to_string()))?;
     if let Some(schema) = too_new(bytes).map_err(|e| malformed(e.to_string()))? {
         return Err(RunError::Newer { path: path.to_owned(), schema });
     }
@@ -317,28 +324,6 @@ pub fn read_json<T: DeserializeOwned>(path: &Path) -> Result<Option<T>, RunError
 
 /// The length of the longest path that a file system accepts.
 const PATH_BYTES_MAX: u64 = 4096;
-
-/// The size limit of a run's JSON files.
-const JSON_BYTES_MAX: u64 = 32 << 20;
-
-/// Checks, without parsing `json`, that its objects and elements would stay within the memory limits. Text inside strings is
-/// not counted as objects or elements.
-fn check_room(json: &[u8]) -> Result<(), Full> {
-    let mut room = Room::default();
-    room.read(json.len());
-    let (mut quoted, mut escaped) = (false, false);
-    for byte in json {
-        match byte {
-            _ if escaped => escaped = false,
-            b'\\' => escaped = true,
-            b'"' => quoted = !quoted,
-            b'{' if !quoted => room.object()?,
-            b',' if !quoted => room.element()?,
-            _ => {}
-        }
-    }
-    Ok(())
-}
 
 /// Returns `path` with its symbolic links resolved, or unchanged if that fails. A relative path stays relative if it is below
 /// the current directory. An empty path means `.`.

@@ -19,7 +19,7 @@ use growler_checker::history::Event;
 use growler_plan::check_time;
 use parse::Pipeline;
 
-use super::limits::Limits;
+use super::limits::{Allowance, Limits};
 use super::read_error::ReadError;
 use super::source::Source;
 
@@ -40,18 +40,30 @@ pub struct ReadHistory {
 /// [`ReadError`] when the file is missing or malformed.
 pub fn read_history(path: &Path) -> Result<ReadHistory, ReadError> {
     let source = Source::open(path)?;
-    read_lines(&source.file, source.text)
+    read_lines(&source.file, source.text, &mut Limits::NONE.whole())
 }
 
-/// Reads a history from uncompressed JSON Lines, up to the end or a truncated last line. `file` names the input in errors.
-pub(crate) fn read_lines(file: &Path, input: impl Read) -> Result<ReadHistory, ReadError> {
+/// Reads a history from uncompressed JSON Lines, up to the end or a truncated last line. `file` names the input in errors. Fails
+/// if it does not fit in the memory budget `allowance`.
+pub(crate) fn read_lines(
+    file: &Path,
+    input: impl Read,
+    allowance: &mut Allowance,
+) -> Result<ReadHistory, ReadError> {
     let mut events = Vec::new();
     let warnings = read_blocks::<ReadError>(file, input, Limits::NONE, &mut |block, expected| {
         if events.is_empty() {
             // A growing vector needs twice its memory while it moves. A wrong estimate costs no more than that.
-            let _ = events.try_reserve_exact(expected);
+            allowance.reserve(&mut events, expected);
         }
         events.append(block);
+        if !allowance.admits(&mut events) {
+            return Err(ReadError {
+                file: file.to_owned(),
+                line: None,
+                reason: "it does not fit in memory".to_owned(),
+            });
+        }
         Ok(())
     })?;
     Ok(ReadHistory { events, warnings })

@@ -2,7 +2,7 @@
 //!
 //! Histories are untrusted input, so every reader must enforce these limits:
 //!
-//! - An event has at most [`EVENT_BYTES_MAX`] bytes.
+//! - An event has at most [`EVENT_BYTES_MAX`] bytes, and its values at most [`VALUE_DEPTH_MAX`] levels.
 //! - A compressed file expands by a bounded factor ([`Decompressor`]).
 //! - Times are bounded ([`crate::history::timestamp`]).
 //! - The memory of parsed values is bounded ([`growler_checker::history::Room`]).
@@ -13,11 +13,15 @@ use std::fs::{File, Metadata};
 use std::io::{self, BufRead, BufReader, Read};
 use std::path::{Path, PathBuf};
 
+use super::zstd_stream::Decompressor;
 use super::{ReadError, find_in};
 use crate::text::encoding::decoded;
 
 /// The size limit of an event's text, which allows a read of a million elements.
 pub(crate) const EVENT_BYTES_MAX: usize = 8 << 20;
+
+/// The most levels of lists and objects in a value. With its event, that is as deep as the JSON parser goes.
+pub(crate) const VALUE_DEPTH_MAX: usize = 126;
 
 /// The error for a longer event.
 pub(crate) const TOO_LONG: &str =
@@ -90,66 +94,4 @@ impl Source {
 fn up_to_current_end(file: File) -> io::Take<File> {
     let regular = file.metadata().ok().filter(Metadata::is_file);
     file.take(regular.map_or(u64::MAX, |metadata| metadata.len()))
-}
-
-/// Decompresses a history, with a limit on its expansion.
-///
-/// A real history compresses by a factor of 10 to 20. A decompression bomb expands by thousands.
-struct Decompressor<R: BufRead> {
-    decoder: zstd::stream::read::Decoder<'static, CountingReader<R>>,
-    text: u64,
-}
-
-/// The size to which any compressed file may expand, however small it is.
-const TEXT_BYTES: u64 = 8 << 20;
-/// The bytes of text that each compressed byte may give, in addition to `TEXT_BYTES`.
-const TEXT_PER_BYTE: u64 = 32;
-
-impl<R: BufRead> Decompressor<R> {
-    fn new(input: R) -> io::Result<Self> {
-        let decoder = zstd::stream::read::Decoder::with_buffer(CountingReader { input, taken: 0 })?;
-        Ok(Self { decoder, text: 0 })
-    }
-}
-
-impl<R: BufRead> Read for Decompressor<R> {
-    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        let bytes = self.decoder.read(buffer).map_err(|e| match e.kind() {
-            io::ErrorKind::UnexpectedEof => e,
-            kind => io::Error::new(kind, format!("{e}; test the file with `zstd -t`")),
-        })?;
-        self.text += bytes as u64;
-        let packed = self.decoder.get_ref().taken;
-        if self.text > TEXT_BYTES + packed * TEXT_PER_BYTE {
-            return Err(io::Error::other(format!(
-                "{packed} compressed bytes expanded to {}, which could exhaust memory; if it is a real \
-                 history, decompress it with `zstd -d` first",
-                self.text
-            )));
-        }
-        Ok(bytes)
-    }
-}
-
-struct CountingReader<R> {
-    input: R,
-    taken: u64,
-}
-
-impl<R: BufRead> Read for CountingReader<R> {
-    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        let bytes = self.input.read(buffer)?;
-        self.taken += bytes as u64;
-        Ok(bytes)
-    }
-}
-
-impl<R: BufRead> BufRead for CountingReader<R> {
-    fn fill_buf(&mut self) -> io::Result<&[u8]> {
-        self.input.fill_buf()
-    }
-    fn consume(&mut self, bytes: usize) {
-        self.taken += bytes as u64;
-        self.input.consume(bytes);
-    }
 }

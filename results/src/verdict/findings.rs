@@ -10,15 +10,16 @@ use growler_checker::finding::facts::run::RunFacts;
 use growler_checker::finding::{Finding, Severity};
 use growler_checker::verdict::{Anomaly, Report, Validity};
 
+use crate::text::redaction::known::masked_json;
 use crate::text::words::grouped;
 
 /// The approximate limit on a check's listed findings. A server whose old images are all wrong has thousands.
 const LISTED: usize = 1_000;
 
-/// Cuts a report's findings down to about `LISTED`, and records the full count of each name in its stats.
-///
-/// A finding depends on the observations that earlier findings on its key excluded, so each key keeps a prefix of its findings. A
-/// key keeps all of them if the cut would drop the first finding of some kind ([`FindingClass`]).
+/// The limit on the text of a check's listed findings, which keeps `results.json` far below the size that can be read.
+const LISTED_BYTES: usize = 4 << 20;
+
+/// Cuts a report's findings down to about `LISTED`, with at least one for each key.
 pub(crate) fn shorten(report: &mut Report) {
     report.unlisted_origins.clear();
     if report.findings.len() <= LISTED {
@@ -26,24 +27,54 @@ pub(crate) fn shorten(report: &mut Report) {
     }
     let keys: BTreeSet<_> = report.findings.iter().map(|finding| &finding.anomaly.key).collect_tree();
     let share = (LISTED / keys.len()).max(1);
-    let mut by_name: BTreeMap<String, u64> = BTreeMap::new();
     let mut by_key = BTreeMap::new();
-    let mut seen = BTreeSet::new();
-    let mut whole = BTreeSet::new();
-    let mut is_early = Vec::with_capacity(report.findings.len());
-    for finding in &report.findings {
-        *by_name.entry(finding.name().to_owned()).or_default() += 1;
-        let of_key = by_key.entry(&finding.anomaly.key).or_insert(0);
+    keep_early(report, &mut |finding| {
+        let of_key = by_key.entry(finding.anomaly.key.clone()).or_insert(0);
         *of_key += 1;
-        is_early.push(*of_key <= share);
-        if seen.insert(FindingClass::of(finding)) && *of_key > share {
-            whole.insert(finding.anomaly.key.clone());
+        *of_key <= share
+    });
+}
+
+/// Replaces the long values in a report's findings with excerpts, and cuts the findings down to about `LISTED_BYTES`. Call it
+/// after the comparison with a baseline, which must see them all.
+pub(crate) fn abridge(report: &mut Report) {
+    let (count, mut bytes) = (report.findings.len(), 0);
+    report.findings.iter_mut().for_each(|finding| finding.abridge(masked_json));
+    keep_early(report, &mut |finding| {
+        if bytes <= LISTED_BYTES {
+            bytes += serde_json::to_vec_pretty(finding).map_or(0, |text| text.len());
+        }
+        bytes <= LISTED_BYTES
+    });
+    if report.findings.len() < count {
+        let keys: BTreeSet<_> = report.findings.iter().map(|finding| &finding.anomaly.key).collect_tree();
+        report.reach.retain(|reach| keys.contains(&reach.key));
+    }
+}
+
+/// Keeps the findings for which `is_early` is true. If that drops any, it records the full count of each name in the stats.
+///
+/// A finding depends on the observations that earlier findings on its key excluded, so `is_early` must select a prefix of each
+/// key's findings. That prefix is extended to the first finding of each effect on the verdict ([`FindingClass`]).
+fn keep_early(report: &mut Report, is_early: &mut dyn FnMut(&Finding) -> bool) {
+    let mut by_name: BTreeMap<String, u64> = BTreeMap::new();
+    let mut seen = BTreeSet::new();
+    let mut last_kept = BTreeMap::new();
+    for (at, finding) in report.findings.iter().enumerate() {
+        *by_name.entry(finding.name().to_owned()).or_default() += 1;
+        let is_first = seen.insert((FindingClass::of(finding), finding.baseline));
+        if is_early(finding) || is_first {
+            last_kept.insert(finding.anomaly.key.clone(), at);
         }
     }
-    let mut is_early = is_early.into_iter();
-    report.findings.retain(|finding| is_early.next() == Some(true) || whole.contains(&finding.anomaly.key));
-    for (name, count) in by_name {
-        report.stats.entry(name).or_insert_with(|| count.into());
+
+    let count = report.findings.len();
+    let mut positions = 0..;
+    report.findings.retain(|finding| positions.next() <= last_kept.get(&finding.anomaly.key).copied());
+    if report.findings.len() < count {
+        for (name, count) in by_name {
+            report.stats.entry(name).or_insert_with(|| count.into());
+        }
     }
 }
 
@@ -112,4 +143,36 @@ pub(crate) fn run_report(findings: impl IntoIterator<Item = Finding>) -> Report 
     let findings: Vec<_> = findings.into_iter().collect();
     let valid = if findings.is_empty() { Validity::Valid } else { Validity::Invalid };
     Report { valid, findings, ..Report::valid() }
+}
+
+#[cfg(test)]
+mod tests {
+    use growler_checker::finding::{BaselineStatus, Facts};
+
+    use super::*;
+
+    #[test]
+    fn a_finding_on_each_of_many_keys_is_cut_to_the_limit_but_no_effect_on_the_verdict_is_lost() {
+        let finding = |key: i64| {
+            let name = if key == 2_500 { "lost-write" } else { "stale-read" };
+            let anomaly = Anomaly {
+                key: Some(key.into()),
+                explanation: "a".repeat(4_000),
+                ..Anomaly::claim(name, &[])
+            };
+            let status = if key == 2_700 { BaselineStatus::New } else { BaselineStatus::Known };
+            let mut finding = Finding::of(anomaly, Facts::Unstated);
+            finding.baseline = Some(status);
+            finding
+        };
+        let mut report = run_report((0..3_000).map(finding));
+        shorten(&mut report);
+        assert_eq!(report.findings.len(), 3_000);
+        abridge(&mut report);
+
+        let (early, late) = report.findings.split_at(report.findings.len() - 2);
+        assert!((900..LISTED_BYTES / 4_000).contains(&early.len()), "{}", early.len());
+        assert_eq!(late, [finding(2_500), finding(2_700)]);
+        assert_eq!([&report.stats["stale-read"], &report.stats["lost-write"]], [2_999, 1]);
+    }
 }

@@ -5,7 +5,7 @@
 
 use std::fmt;
 use std::fs::OpenOptions;
-use std::io::{self, Write};
+use std::io::{self, Read, Write};
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 
@@ -70,9 +70,9 @@ impl Secret {
     /// Reads the secret from a file: all of its bytes.
     ///
     /// # Errors
-    /// The file cannot be read, or is too short.
+    /// The file cannot be read, or is too short or too long.
     pub fn read(file: &Path) -> Result<Self, SecretError> {
-        let bytes = std::fs::read(file)
+        let bytes = read_within_limit(file)
             .map_err(|source| SecretError::Unreadable { file: file.to_owned(), source })?;
         if bytes.len() < SHORTEST {
             return Err(SecretError::Short { file: file.to_owned(), bytes: bytes.len() });
@@ -112,6 +112,17 @@ impl fmt::Debug for Secret {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("Secret")
     }
+}
+
+/// The bytes of a file of at most 1 MiB. The limit ends the reading of a device such as `/dev/urandom`.
+fn read_within_limit(file: &Path) -> io::Result<Vec<u8>> {
+    const LONGEST: u64 = 1 << 20;
+    let mut bytes = Vec::new();
+    std::fs::File::open(file)?.take(LONGEST + 1).read_to_end(&mut bytes)?;
+    if bytes.len() as u64 > LONGEST {
+        return Err(io::Error::other("it exceeds the limit of 1 MiB"));
+    }
+    Ok(bytes)
 }
 
 #[cfg(test)]

@@ -18,11 +18,12 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[3] / "bench"))
 import simulator  # noqa: E402
+import transactional  # noqa: E402
 from programs import build, run, write  # noqa: E402
 
 LEVEL = "strict-serializable"
 VERDICTS = {0: "valid", 1: "invalid", 2: "unknown"}
-MODELS = {"list-append": simulator.Lists, "rw-register": simulator.Registers}
+MODELS = {"list-append": transactional.Lists, "rw-register": transactional.Registers}
 
 
 def arguments() -> argparse.Namespace:
@@ -38,7 +39,8 @@ def arguments() -> argparse.Namespace:
 def compare(model: str, is_faulty: bool, directory: Path, options: argparse.Namespace) -> str:
     """One row of the table."""
     lines, history = directory / "history.jsonl", directory / "history.edn"
-    simulator.record(MODELS[model](options.transactions, options.seed), is_faulty, lines)
+    shape = simulator.SHAPES["one" if is_faulty else "valid"]
+    simulator.record(MODELS[model](options.transactions, options.seed, shape), lines)
     subprocess.run([options.growler, "export", lines, "--format", "jepsen-edn", "--out", history], check=True)
     ours = run([options.growler, "check", history, "--model", model, "--promise", LEVEL])
     theirs = run([options.peer, model, LEVEL, history])

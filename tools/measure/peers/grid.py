@@ -3,7 +3,7 @@
 
     grid.py --peer Porcupine=DRIVER [--growler BINARY] [--operations N ...] [--keep DIR] [--write]
 
-With --generator and --shape, the histories are those of other models.
+With --kv, the histories are those of the model `kv`, and with --generator and --shape those of other models.
 
 Both are whole processes on one core. Exits with 1 if the verdicts differ, if a valid history is refuted, or if growler does
 not decide a history that the peer decides. README.md describes the driver and the generator.
@@ -28,13 +28,19 @@ from pathlib import Path
 from typing import Any, NamedTuple, TextIO
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[3] / "bench"))
+import objects  # noqa: E402
 import programs  # noqa: E402
+import simulator  # noqa: E402
 
 OPERATIONS = (1_000, 10_000, 100_000)
 CLIENTS = (5, 10, 20, 50)
 # 0 stands for unique values.
 VALUES = (5, 20, 0)
 INDETERMINATE = (0.0, 0.01, 0.05)
+KV_OPERATIONS = (10_000, 100_000)
+KV_CLIENTS = (5, 20)
+KV_KEYS = (10, 100)
+KV_INDETERMINATE = (0.0, 0.01)
 # The grid of each shape.
 SHAPE_OPERATIONS = (2_000,)
 SHAPE_CLIENTS = (5, 10, 15)
@@ -73,6 +79,30 @@ class Cell(NamedTuple):
         return [[str(options.growler), "check", "--model", "cas-register"], [options.driver]]
 
 
+class KvCell(NamedTuple):
+    operations: int
+    clients: int
+    keys: int
+    indeterminate: float
+    has_stale_read: bool
+
+    def __str__(self) -> str:
+        return (
+            f"{self.operations:,} operations, {self.clients} clients, {self.keys} keys, "
+            f"{self.indeterminate * 100:g} % indeterminate" + ", one stale read" * self.has_stale_read
+        )
+
+    def row(self) -> str:
+        return f"{self.operations:,}" + ", one stale read" * self.has_stale_read
+
+    def record(self, options: argparse.Namespace, file: TextIO) -> None:
+        shape = simulator.Shape("kv", self.clients, self.indeterminate, has_one_anomaly=self.has_stale_read)
+        simulator.record(objects.Kv(self.operations, options.seed, shape, self.keys), Path(file.name))
+
+    def commands(self, options: argparse.Namespace) -> list[list[str]]:
+        return [[str(options.growler), "check", "--model", "kv"], [options.driver]]
+
+
 class ShapeCell(NamedTuple):
     """A history that the generator writes."""
 
@@ -108,7 +138,7 @@ class Measurement(NamedTuple):
 
 
 class Result(NamedTuple):
-    cell: Cell | ShapeCell
+    cell: Cell | KvCell | ShapeCell
     ours: Measurement
     theirs: Measurement
 
@@ -204,8 +234,8 @@ def measure(command: list[str], seconds: int) -> Measurement:
     return Measurement(VERDICTS.get(process.returncode), usage.ru_utime + usage.ru_stime, int(peak) / 1000)
 
 
-def compare(cell: Cell | ShapeCell, options: argparse.Namespace) -> Result:
-    path = options.keep / f"{'-'.join(map(str, cell))}-{options.seed}.jsonl"
+def compare(cell: Cell | KvCell | ShapeCell, options: argparse.Namespace) -> Result:
+    path = options.keep / f"{type(cell).__name__}-{'-'.join(map(str, cell))}-{options.seed}.jsonl"
     if not path.exists():
         partial = path.with_suffix(".tmp")
         with partial.open("w") as file:
@@ -268,6 +298,7 @@ def arguments() -> argparse.Namespace:
     parser.add_argument("--peer", required=True, metavar="NAME=DRIVER", help="the other checker")
     parser.add_argument("--growler", type=Path, help="the binary (default: a release build of this checkout)")
     parser.add_argument("--operations", type=int, nargs="+", metavar="N", help="only these sizes")
+    parser.add_argument("--kv", action="store_true", help="histories of the model kv")
     parser.add_argument("--generator", type=shlex.split, metavar="COMMAND", help="writes the histories of the shapes")
     parser.add_argument("--shape", action="append", default=[], metavar="NAME=MODEL", help="more flags of `growler check` may follow MODEL")
     parser.add_argument("--seconds", type=int, default=10, help="CPU limit of a check (default 10)")
@@ -281,15 +312,21 @@ def arguments() -> argparse.Namespace:
     options.shapes = {name: shlex.split(model) for name, _, model in (shape.partition("=") for shape in options.shape)}
     if bool(options.generator) != bool(options.shapes) or not all(options.shapes.values()):
         parser.error("--generator and --shape NAME=MODEL need each other")
+    if options.kv and options.shapes:
+        parser.error("--kv excludes --shape")
     if options.write and options.operations:
         parser.error("--write needs the whole grid")
     return options
 
 
-def grid(options: argparse.Namespace) -> list[Cell | ShapeCell]:
+def grid(options: argparse.Namespace) -> list[Cell | KvCell | ShapeCell]:
     if options.shapes:
         sizes = options.operations or SHAPE_OPERATIONS
         return [ShapeCell(*cell) for cell in itertools.product(options.shapes, sizes, SHAPE_CLIENTS, SHAPE_INDETERMINATE, (False, True))]
+
+    if options.kv:
+        kv_axes = itertools.product(options.operations or KV_OPERATIONS, (False, True), KV_CLIENTS, KV_KEYS, KV_INDETERMINATE)
+        return [KvCell(size, clients, keys, share, is_stale) for size, is_stale, clients, keys, share in kv_axes]
 
     axes = itertools.product(options.operations or OPERATIONS, (False, True), CLIENTS, VALUES, INDETERMINATE)
     return [Cell(size, clients, values, share, is_stale) for size, is_stale, clients, values, share in axes]
@@ -310,7 +347,7 @@ def main() -> int:
     if any(map(is_wrong, results)):
         return 1
     if options.write:
-        programs.write("shapes" if options.shapes else "grid", text)
+        programs.write("shapes" if options.shapes else "kv" if options.kv else "grid", text)
     return 0
 
 

@@ -2,65 +2,68 @@
 //! causal past. A *session* is one client's sequence of operations. `causes` maps each read to the write that it observed.
 
 use super::Causes;
-use crate::collections::ids::{Id, IdVec, ids};
+use super::clock_tree::{Clock, Clocks};
+use crate::collections::ids::{Id, IdVec};
 use crate::history::version_index::{OpId, SessionId, VersionIndex};
 
-ids! {
-    /// The id of a *carrier*: a write that another session reads, and that so passes on its writer's vector clock.
-    CarrierId;
+/// A clock, which is dropped after its last use.
+#[derive(Debug, Clone, Default)]
+struct Held {
+    clock: Clock,
+    uses: u32,
+}
+
+impl Held {
+    fn used(&mut self) {
+        self.uses -= 1;
+        if self.uses == 0 {
+            self.clock = Clock::default();
+        }
+    }
 }
 
 /// The vector clocks of all sessions, and those that writes carry to their readers.
 #[derive(Debug)]
 pub(super) struct Vectors {
-    sessions: usize,
-    /// A matrix with one vector clock per session.
-    rows: Vec<u32>,
-    /// For each write that another session reads, its row in [`Vectors::carried`].
-    carriers: IdVec<OpId, Option<CarrierId>>,
-    carried: Vec<u32>,
+    clocks: Clocks,
+    /// Each operation of a session uses its clock.
+    sessions: IdVec<SessionId, Held>,
+    /// Each read of a write uses its clock.
+    carried: IdVec<OpId, Held>,
 }
 
 impl Vectors {
-    /// Allocates zeroed vector clocks for each session, and for each write that another session reads. Fails with a message for
-    /// the user if they need more than `bytes` of memory.
-    pub(super) fn new(index: &VersionIndex<'_>, causes: &Causes, bytes: u64) -> Result<Self, String> {
-        let sessions = index.sessions.len();
-        let mut carriers = IdVec::from(vec![None; index.entries.len()]);
-        let mut count = 0;
-        for (read, cause) in causes.pairs().filter_map(|(read, &cause)| Some((read, cause?))) {
-            let carrier = &mut carriers[cause];
-            if carrier.is_none() && index.entry_at(cause).session != index.entry_at(read).session {
-                *carrier = Some(CarrierId::new(count));
-                count += 1;
+    pub(super) fn new(index: &VersionIndex<'_>, causes: &Causes) -> Self {
+        let mut sessions = IdVec::from(vec![Held::default(); index.sessions.len()]);
+        let mut carried = IdVec::from(vec![Held::default(); index.entries.len()]);
+        for (op_id, entry) in index.entries.pairs() {
+            sessions[entry.session].uses += 1;
+            if let Some(cause) = causes[op_id] {
+                carried[cause].uses += 1;
             }
         }
-        let needed = (sessions as u64 + count as u64) * sessions as u64 * 4;
-        if needed > bytes {
-            return Err(format!(
-                "nothing was checked: the vector clocks of {sessions} sessions need {needed} bytes, and \
-                 the budget is {bytes}"
-            ));
-        }
-        let carried = vec![0; count * sessions];
-        Ok(Self { sessions, rows: vec![0; sessions * sessions], carriers, carried })
+        Self { clocks: Clocks::new(index.sessions.len()), sessions, carried }
+    }
+
+    pub(super) fn bytes(&self) -> u64 {
+        self.clocks.bytes()
     }
 
     /// How many operations of `other` are in the past of `session`.
     pub(super) fn of(&self, session: SessionId, other: SessionId) -> u32 {
-        self.rows[session.index() * self.sessions + other.index()]
+        self.clocks.get(&self.sessions[session].clock, other.index())
     }
 
     /// Increments the session's own entry in its vector clock, for one more successful operation.
     pub(super) fn advance(&mut self, session: SessionId) {
-        self.rows[session.index() * self.sessions + session.index()] += 1;
+        let count = self.of(session, session) + 1;
+        self.clocks.raise(&mut self.sessions[session].clock, session.index(), count);
     }
 
-    /// Stores the session's vector with a write at its invocation, if another session reads the write.
+    /// Stores the session's vector with a write at its invocation, if the write will be read.
     pub(super) fn keep(&mut self, session: SessionId, write: OpId) {
-        if let Some(carrier) = self.carriers[write] {
-            let row = &self.rows[session.index() * self.sessions..][..self.sessions];
-            self.carried[carrier.index() * self.sessions..][..self.sessions].copy_from_slice(row);
+        if self.carried[write].uses > 0 {
+            self.carried[write].clock = self.sessions[session].clock.clone();
         }
     }
 
@@ -73,12 +76,16 @@ impl Vectors {
         writer: SessionId,
         answered: Option<u32>,
     ) {
-        let row = &mut self.rows[session.index() * self.sessions..][..self.sessions];
-        let carried = self.carriers[write].map(|carrier| &self.carried[carrier.index() * self.sessions..]);
-        for (known, &news) in row.iter_mut().zip(carried.unwrap_or_default()) {
-            *known = news.max(*known);
+        let clock = &mut self.sessions[session].clock;
+        *clock = self.clocks.join(clock, &self.carried[write].clock);
+        self.clocks.raise(clock, writer.index(), answered.unwrap_or(0));
+    }
+
+    /// Drops the clocks whose last use was an operation of `session` that read `cause`, if any. Call it once for each operation.
+    pub(super) fn release(&mut self, session: SessionId, cause: Option<OpId>) {
+        self.sessions[session].used();
+        if let Some(cause) = cause {
+            self.carried[cause].used();
         }
-        let known = &mut row[writer.index()];
-        *known = (*known).max(answered.unwrap_or(0));
     }
 }

@@ -9,8 +9,7 @@
 //! - `final-read`: the same, after the key's last write. With `"consistency": "eventual"`, the regions still have time to
 //!   converge. The last one in each region counts.
 
-use std::collections::BTreeSet;
-
+use rustc_hash::{FxHashMap, FxHashSet};
 use serde_json::Value;
 
 use crate::finding::facts::copies::Regional;
@@ -30,13 +29,20 @@ pub fn region<'h>(operation: &Operation<'h>) -> Option<&'h str> {
 /// The completion position of an indeterminate write, which may take effect at any later time, or never.
 pub(super) const OPEN: usize = usize::MAX;
 
+/// The symbol of a delete, and of a read of absence.
+pub(super) const ABSENT: usize = 0;
+
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Access<'h> {
     pub(super) operation: Operation<'h>,
     pub(super) region: &'h str,
+    /// The number of its region among those of the key, from 0.
+    pub(super) region_id: usize,
     pub(super) is_write: bool,
     /// What it wrote or returned. Null is a delete, or absence.
     pub(super) value: &'h Value,
+    /// A number that stands for its value among those of the key.
+    pub(super) symbol: usize,
     pub(super) call: usize,
     /// The position of its acknowledgement, or [`OPEN`].
     pub(super) ret: usize,
@@ -46,7 +52,8 @@ impl<'h> Access<'h> {
     /// The writes and successful reads among the operations, in order of invocation. Failed writes are included. `None`
     /// if a value is written twice, or an operation has no region, has another function or is an eventually consistent `read`.
     pub(super) fn all(operations: &[Operation<'h>]) -> Option<Vec<Self>> {
-        let (mut all, mut values) = (Vec::new(), BTreeSet::new());
+        let (mut all, mut written) = (Vec::new(), FxHashSet::default());
+        let (mut symbols, mut regions) = (FxHashMap::default(), FxHashMap::default());
         for &operation in operations {
             let ret = operation.ret.filter(|_| operation.outcome() == Outcome::Ok).unwrap_or(OPEN);
             let (is_write, value) = match operation.f() {
@@ -56,14 +63,20 @@ impl<'h> Access<'h> {
                 "read" | FINAL_READ => (false, operation.result()?),
                 _ => return None,
             };
-            if is_write && !value.is_null() && !values.insert(value.to_string()) {
+            let next = symbols.len() + 1;
+            let symbol = if value.is_null() { ABSENT } else { *symbols.entry(value).or_insert(next) };
+            if is_write && symbol != ABSENT && !written.insert(symbol) {
                 return None;
             }
+            let (region, next) = (region(&operation)?, regions.len());
+            let region_id = *regions.entry(region).or_insert(next);
             all.push(Self {
                 operation,
-                region: region(&operation)?,
+                region,
+                region_id,
                 is_write,
                 value,
+                symbol,
                 call: operation.call,
                 ret,
             });
@@ -80,7 +93,7 @@ impl<'h> Access<'h> {
     }
 
     pub(super) fn is_delete(&self) -> bool {
-        self.is_write && self.value.is_null()
+        self.is_write && self.symbol == ABSENT
     }
 
     pub(super) fn is_read_in(&self, region: &str) -> bool {

@@ -13,12 +13,13 @@
 //! A conflict counts as skewed if a `clock` or `region-clock` fault was active during either write. Only conflicts that a
 //! read reveals are counted.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
+use rustc_hash::FxHashMap;
 use serde_json::{Value, json};
 
 use super::access::Access;
-use crate::collections::collect_tree::CollectTree;
+use super::conflicts::winners;
 use crate::convergence::faults::{Fault, faults};
 use crate::history::{History, Key};
 use crate::verdict::collector::Findings;
@@ -68,26 +69,39 @@ impl<'h> Figures<'h> {
     /// Records the replication lag of each acknowledged put of a key, and the key's losses. `accesses` are its writes and
     /// successful reads, which must show no violation.
     pub(super) fn add(&mut self, key: &Key, accesses: &[Access<'h>]) {
-        let regions: BTreeSet<_> = accesses.iter().map(|access| access.region).collect_tree();
-        for write in accesses.iter().filter(|access| access.is_acknowledged_write()) {
-            for region in regions.iter().filter(|region| **region != write.region && !write.value.is_null()) {
-                self.measure_lag(write, region, accesses);
+        let mut reads: BTreeMap<&str, Vec<&Access<'h>>> = BTreeMap::new();
+        // For each value and region, the first read of it to complete.
+        let mut firsts = FxHashMap::default();
+        for read in accesses.iter().filter(|access| !access.is_write) {
+            reads.entry(read.region).or_default().push(read);
+            let first = firsts.entry((read.symbol, read.region_id)).or_insert(read);
+            if read.ret < first.ret {
+                *first = read;
             }
-            if let Some(winner) = winner_over(write, accesses) {
+        }
+
+        let winners = winners(accesses);
+        for write in accesses.iter().filter(|access| access.is_acknowledged_write()) {
+            for reads in
+                reads.values().filter(|reads| reads[0].region_id != write.region_id && !write.is_delete())
+            {
+                if let Some(first) = firsts.get(&(write.symbol, reads[0].region_id)) {
+                    self.measure_lag(write, first, reads);
+                }
+            }
+            if let Some(winner) = winners.get(&write.call) {
                 self.count_loss(key, write, winner);
             }
         }
     }
 
-    fn measure_lag(&mut self, put: &Access<'h>, region: &'h str, accesses: &[Access<'h>]) {
-        let reads = || accesses.iter().filter(|read| !read.is_write && read.region == region);
-        let Some(first) = reads().filter(|read| read.value == put.value).min_by_key(|read| read.ret) else {
-            return;
-        };
+    /// Records the lag of `put` in the region of `reads`, of which `first` is the first to show it.
+    fn measure_lag(&mut self, put: &Access<'h>, first: &Access<'h>, reads: &[&Access<'h>]) {
         let acknowledged = put.operation.end_ns().unwrap_or(0);
         let since = |time: u64| (acknowledged, time.saturating_sub(acknowledged));
-        let missed = reads().rfind(|read| read.ret < first.call);
-        let lag = self.lag.entry((put.region, region)).or_default();
+        let earlier = &reads[..reads.partition_point(|read| read.call < first.call)];
+        let missed = earlier.iter().rfind(|read| read.ret < first.call);
+        let lag = self.lag.entry((put.region, first.region)).or_default();
         lag.at_least.push(since(missed.map_or(0, |read| read.operation.start_ns())));
         // A final read happens when the load ends, possibly long after the key's last write, so its bound is too loose.
         if !first.is_final() {
@@ -152,28 +166,4 @@ fn longest_by_period(puts: &[(u64, u64)], start_ns: u64, period_ns: u64) -> Vec<
         longest[period] = longest[period].max(Some(lag));
     }
     longest
-}
-
-/// The write that won a conflict against `loser`: it comes from another region, began before `loser` completed, and a
-/// later read in the loser's region shows it.
-fn winner_over<'a, 'h>(loser: &Access<'h>, accesses: &'a [Access<'h>]) -> Option<&'a Access<'h>> {
-    for read in accesses.iter().filter(|read| !read.is_write && precedes_in_region(loser, read)) {
-        let sources =
-            accesses.iter().filter(|write| may_explain(write, read) && !precedes_in_region(write, loser));
-
-        // Absence may come from several deletes. It counts only if each of them would make this a conflict.
-        let is_conflict = sources.clone().all(|write| write.region != loser.region && write.call < loser.ret);
-        if is_conflict && let Some(winner) = sources.max_by_key(|write| write.ret) {
-            return Some(winner);
-        }
-    }
-    None
-}
-
-fn precedes_in_region(earlier: &Access<'_>, later: &Access<'_>) -> bool {
-    earlier.region == later.region && earlier.ret < later.call
-}
-
-fn may_explain(write: &Access<'_>, read: &Access<'_>) -> bool {
-    write.is_write && write.value == read.value && write.call < read.ret
 }

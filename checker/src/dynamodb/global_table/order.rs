@@ -1,214 +1,327 @@
 //! The search of the check `global-table` for an order of one key's writes that explains every region's reads.
 //!
-//! An *access* is a write or a successful read, with its region. A *put* is a write that is not a delete. To *place* an operation
-//! is to append it to the order. `steps` is the search's remaining budget. `rest` holds the indexes of the accesses that are not
-//! yet placed.
+//! An *access* is a write or a successful read, with its region. A *put* is a write that is not a delete. To *place* an access
+//! is to append it to the order. An access is *admitted* once all that completed before it in its region is placed, and is then
+//! *pending* until it is placed itself.
 //!
 //! If an operation completed before another began in the same region, a later read must return the same write or a newer one,
 //! and a later write must be newer. With a single region this is linearizability.
 //!
 //! The order is built oldest first. A put is placed with all reads of its value as early as possible, which only removes
-//! constraints. A read of absence may belong to any delete, so only the choice of the next delete needs backtracking.
+//! constraints. A read of absence may belong to any delete, so only the choice of the next delete needs backtracking. Each step
+//! looks only at pending accesses, so a search that need not backtrack takes linear time.
+//!
+//! An indeterminate delete is placed only for a read that needs it. It is *spare* once it began before every unplaced read
+//! completed, and *recent* until then. Spare deletes are interchangeable, so they are only counted.
 //!
 //! Example: east writes 1 and then reads 2, and west writes 2 and then reads 1. Each write must precede the other, so there
 //! is no order.
 
-use rustc_hash::FxHashSet;
-use serde_json::Value;
+use std::cmp::Reverse;
 
-use super::access::{Access, OPEN};
-use crate::collections::index_sort::IndexSort;
+use rustc_hash::FxHashMap;
 
+use super::access::{ABSENT, Access, OPEN};
+use crate::verdict::Budget;
+
+/// The steps that it takes to copy a state and to remember it, besides those for its pending accesses.
+const STATE_STEPS: usize = 32;
+
+/// A symbol that no read returns.
+const UNREAD: usize = usize::MAX;
+
+/// The search ran out of steps or memory. No steps are left.
 #[derive(Debug)]
-pub(super) struct OutOfSteps;
+pub(super) struct OutOfBudget;
 
-/// The operations that are not yet in the order, by their positions in the key's list.
-type Rest = Vec<usize>;
-
-struct Search<'a, 'h> {
-    accesses: &'a [Access<'h>],
-    steps: &'a mut u64,
+/// What the search needs of an access.
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
+struct Item {
+    call: usize,
+    ret: usize,
+    symbol: usize,
+    is_write: bool,
 }
 
-impl Search<'_, '_> {
-    /// Places a write (`None` is the initial absence) and the reads that can directly follow it. Returns the remaining
-    /// operations, or `None` if the write cannot come next.
-    fn place(&mut self, rest: &[usize], write: Option<usize>) -> Result<Option<Rest>, OutOfSteps> {
-        *self.steps = self.steps.checked_sub(rest.len() as u64).ok_or(OutOfSteps)?;
-        let accesses = self.accesses;
-        let indexes = rest.iter().copied().filter(|&at| Some(at) != write);
-        let others = indexes.clone().map(|at| &accesses[at]);
+/// How far the order has got in one region.
+#[derive(Clone, Default, PartialEq, Eq, Hash)]
+struct Front {
+    /// The number of admitted accesses.
+    admitted: usize,
+    /// In order of invocation, and without indeterminate deletes.
+    pending: Vec<Item>,
+}
 
-        // All that preceded the write in its region must be placed first.
-        let write = write.map(|at| &accesses[at]);
-        if let Some(write) = write
-            && others.clone().any(|other| other.region == write.region && other.ret < write.call)
-        {
-            return Ok(None);
-        }
+impl Front {
+    /// The earliest completion of an unplaced access.
+    fn limit(&self) -> usize {
+        self.pending.iter().map(|item| item.ret).min().unwrap_or(OPEN)
+    }
+}
 
-        // Place the reads of this value, except those that began after another remaining operation of their region
-        // completed. That operation needs a newer write, so those reads do too.
-        let value = write.map_or(&Value::Null, |write| write.value);
-        let since = write.map_or(0, |write| write.call);
-        let limits = first_completions(others.filter(|other| !shows(other, value, since)));
-        let left: Rest = indexes
-            .filter(|&at| !shows(&accesses[at], value, since) || begins_after(&accesses[at], &limits))
-            .collect();
+/// A prefix of an order, apart from its spare deletes.
+#[derive(Clone, PartialEq, Eq, Hash)]
+struct Position {
+    fronts: Vec<Front>,
+    /// The invocations of the unplaced recent deletes.
+    recent: Vec<usize>,
+    /// The number of placed accesses, without indeterminate deletes. It grows with every step.
+    placed: usize,
+    unplaced_reads: usize,
+}
 
-        // Values are unique, so no later put could explain a read of this one.
-        let strands_read = !value.is_null() && left.iter().any(|&at| accesses[at].value == value);
-        Ok((!strands_read).then_some(left))
+impl Position {
+    fn pending(&self) -> impl Iterator<Item = (usize, Item)> {
+        let fronts = self.fronts.iter().enumerate();
+        fronts.flat_map(|(region, front)| front.pending.iter().map(move |&item| (region, item)))
+    }
+}
+
+#[derive(Clone)]
+struct State {
+    position: Position,
+    spare: usize,
+}
+
+/// What the reads of one put in one region wait for: all other accesses that completed before the last of them began.
+struct Wait {
+    /// The invocation of that read.
+    until: usize,
+    /// The number of the region's accesses up to the last one that it waits for.
+    admitted: usize,
+}
+
+struct Search<'a> {
+    /// The accesses of each region, in order of invocation.
+    regions: Vec<Vec<Item>>,
+    /// By the symbol of a put and a region that reads it.
+    waits: FxHashMap<(usize, usize), Wait>,
+    /// The greatest `placed` of a position at which a spare delete was wanted and none was left.
+    shortage: Option<usize>,
+    budget: &'a mut Budget,
+    bytes: u64,
+}
+
+/// Whether some order of the writes explains every read. Deducts the steps from `budget`. `accesses` must be in order of
+/// invocation, and include the write of every value that was read, which began before each such read completed.
+pub(super) fn has_order(accesses: &[Access<'_>], budget: &mut Budget) -> Result<bool, OutOfBudget> {
+    // Without the reads of absence, deletes are like puts that nobody reads. That refutes most histories without backtracking.
+    let puts_only = |item: Item| match item.symbol {
+        ABSENT => item.is_write.then_some(Item { symbol: UNREAD, ..item }),
+        _ => Some(item),
+    };
+    let has_absence = accesses.iter().any(|access| !access.is_write && access.symbol == ABSENT);
+    Ok(search(accesses, puts_only, budget)? && (!has_absence || search(accesses, Some, budget)?))
+}
+
+/// Like [`has_order`], for what `convert` makes of the accesses.
+fn search(
+    accesses: &[Access<'_>],
+    convert: fn(Item) -> Option<Item>,
+    budget: &mut Budget,
+) -> Result<bool, OutOfBudget> {
+    let mut search =
+        Search { regions: Vec::new(), waits: FxHashMap::default(), shortage: None, budget, bytes: 0 };
+    search.pay(2 * accesses.len())?;
+    for &Access { region_id, call, ret, symbol, is_write, .. } in accesses {
+        search.regions.resize_with(search.regions.len().max(region_id + 1), Vec::new);
+        search.regions[region_id].extend(convert(Item { call, ret, symbol, is_write }));
+    }
+    search.find_waits();
+    search.run()
+}
+
+impl Search<'_> {
+    fn pay(&mut self, steps: usize) -> Result<(), OutOfBudget> {
+        let left = self.budget.steps.checked_sub(steps as u64).filter(|_| self.bytes <= self.budget.bytes);
+        self.budget.steps = left.unwrap_or(0);
+        left.map(drop).ok_or(OutOfBudget)
     }
 
-    fn writes(&self, rest: &[usize], deletes: bool) -> Vec<usize> {
-        let is_wanted = |access: &Access<'_>| access.is_write && access.value.is_null() == deletes;
-        rest.iter().copied().filter(|&at| is_wanted(&self.accesses[at])).collect()
-    }
-
-    /// Places puts greedily until no more can come next, and returns the remaining operations.
-    fn place_puts(&mut self, mut rest: Rest) -> Result<Rest, OutOfSteps> {
-        loop {
-            let before = rest.len();
-            for put in self.writes(&rest, false) {
-                rest = self.place(&rest, Some(put))?.unwrap_or(rest);
+    fn find_waits(&mut self) {
+        for (region, items) in self.regions.iter().enumerate() {
+            let reads =
+                items.iter().enumerate().rev().filter(|(_, item)| !item.is_write && item.symbol != ABSENT);
+            for (at, read) in reads {
+                self.waits.entry((read.symbol, region)).or_insert_with(|| {
+                    let last = items[..at]
+                        .iter()
+                        .rposition(|item| item.symbol != read.symbol && item.ret < read.call);
+                    Wait { until: read.call, admitted: last.map_or(0, |last| last + 1) }
+                });
             }
-            if rest.len() == before {
-                return Ok(rest);
-            }
         }
     }
 
-    fn has_order(&mut self) -> Result<bool, OutOfSteps> {
-        let all: Rest = (0..self.accesses.len()).collect();
-        let mut stack = Vec::from_iter(self.place(&all, None)?);
-        let mut seen = FxHashSet::default();
-        while let Some(rest) = stack.pop() {
-            let rest = self.place_puts(rest)?;
+    fn run(&mut self) -> Result<bool, OutOfBudget> {
+        let fronts = vec![Front::default(); self.regions.len()];
+        let unplaced_reads = self.regions.iter().flatten().filter(|item| !item.is_write).count();
+        let mut start =
+            State { position: Position { fronts, recent: Vec::new(), placed: 0, unplaced_reads }, spare: 0 };
+        self.place_reads(&mut start, ABSENT, 0, drop)?;
+
+        // For each position that was reached, the most spare deletes that it had.
+        let mut seen = FxHashMap::<Position, usize>::default();
+        let mut stack = vec![start];
+        while let Some(mut state) = stack.pop() {
+            self.place_puts(&mut state)?;
             // If only writes remain, they can always be placed in the order of their invocations.
-            if rest.iter().all(|&at| self.accesses[at].is_write) {
+            if state.position.unplaced_reads == 0 {
                 return Ok(true);
             }
-            if !seen.insert(rest.clone()) {
-                continue;
-            }
-            let mut deletes = self.writes(&rest, true);
-            // The last on the stack is tried first: an acknowledged delete, which has to be placed anyway.
-            deletes.index_sort_by_key(|&at| std::cmp::Reverse((self.accesses[at].ret, at)));
-            for delete in deletes {
-                let is_useful =
-                    |left: &Rest| self.accesses[delete].ret != OPEN || left.len() + 1 < rest.len();
-                let left = self.place(&rest, Some(delete))?;
-                stack.extend(left.filter(is_useful));
+            count_spare(&mut state);
+
+            // The search from a known position has failed. More spare deletes help only if it lacked one.
+            let is_futile =
+                |&spare: &usize| state.spare <= spare || self.shortage < Some(state.position.placed);
+            if !seen.get(&state.position).is_some_and(is_futile) {
+                // The last on the stack is tried first: an acknowledged delete, which has to be placed anyway.
+                self.try_indeterminate_deletes(&state, &mut stack)?;
+                self.try_acknowledged_deletes(&state, &mut stack)?;
+                seen.insert(state.position, state.spare);
             }
         }
         Ok(false)
     }
-}
 
-/// Whether an access is a read that may show the write of `value` that was invoked at position `since` of the history.
-fn shows(access: &Access<'_>, value: &Value, since: usize) -> bool {
-    !access.is_write && access.value == value && access.ret > since
-}
-
-/// Each region of the accesses, with the position in the history of its earliest completion.
-fn first_completions<'a, 'h: 'a>(accesses: impl Iterator<Item = &'a Access<'h>>) -> Vec<(&'h str, usize)> {
-    let mut firsts: Vec<(&str, usize)> = Vec::new();
-    for access in accesses {
-        match firsts.iter_mut().find(|(region, _)| *region == access.region) {
-            Some((_, first)) => *first = access.ret.min(*first),
-            None => firsts.push((access.region, access.ret)),
-        }
-    }
-    firsts
-}
-
-fn begins_after(access: &Access<'_>, limits: &[(&str, usize)]) -> bool {
-    limits.iter().any(|&(region, limit)| region == access.region && limit < access.call)
-}
-
-fn has_order(accesses: &[Access<'_>], steps: &mut u64) -> Result<bool, OutOfSteps> {
-    Search { accesses, steps }.has_order()
-}
-
-/// The first read that no order explains, and the other operations that prove it, reduced as far as `steps` allows. `None` if
-/// an order exists, and an error if `steps` runs out before that is decided. `accesses` must include the write of every
-/// value that was read.
-pub(super) fn contradiction<'h>(
-    accesses: &[Access<'h>],
-    steps: &mut u64,
-) -> Result<Option<(Access<'h>, Vec<Access<'h>>)>, OutOfSteps> {
-    if has_order(accesses, steps)? {
-        return Ok(None);
+    fn copy(&mut self, state: &State) -> Result<State, OutOfBudget> {
+        let Position { fronts, recent, .. } = &state.position;
+        let size = fronts.len() + recent.len() + state.position.pending().count();
+        self.bytes += ((STATE_STEPS / 4 + size) * size_of::<Item>()) as u64;
+        self.pay(STATE_STEPS + size)?;
+        Ok(state.clone())
     }
 
-    // From here on the violation is certain. Running out of steps only leaves its proof longer.
-    let culprit = first_unexplained_read(accesses, steps);
-    let mut proof = prefix(accesses, culprit.ret);
-
-    // Shrink the proof by dropping one operation at a time. Try reads first, since a put must stay while a read shows
-    // it.
-    let mut candidates = proof.clone();
-    candidates.index_sort_by_key(|access| access.is_write);
-    for candidate in &candidates {
-        if candidate.call == culprit.call || is_observed_put(candidate, &proof) {
-            continue;
-        }
-        let fewer = without(&proof, candidate);
-        if is_refuted(&fewer, steps) {
-            proof = fewer;
+    /// Admits what may come next in a region.
+    fn admit(&self, position: &mut Position, region: usize) {
+        let front = &mut position.fronts[region];
+        let mut limit = front.limit();
+        while let Some(&item) = self.regions[region].get(front.admitted).filter(|item| item.call < limit) {
+            front.admitted += 1;
+            limit = limit.min(item.ret);
+            if item.ret == OPEN && item.symbol == ABSENT {
+                position.recent.insert(position.recent.partition_point(|&call| call < item.call), item.call);
+            } else {
+                front.pending.push(item);
+            }
         }
     }
 
-    proof.retain(|access| access.call != culprit.call && !(access.value.is_null() && access.ret == OPEN));
-    Ok(Some((culprit, proof)))
-}
+    /// Places the reads that can directly follow a write of `symbol` that was invoked at position `since` of the history, and
+    /// passes the completion of each to `on_read`.
+    fn place_reads(
+        &mut self,
+        state: &mut State,
+        symbol: usize,
+        since: usize,
+        mut on_read: impl FnMut(usize),
+    ) -> Result<(), OutOfBudget> {
+        let position = &mut state.position;
+        for region in 0..self.regions.len() {
+            loop {
+                self.admit(position, region);
+                let pending = &mut position.fronts[region].pending;
+                self.pay(1 + pending.len() / 4)?;
+                let reads = pending
+                    .extract_if(.., |item| !item.is_write && item.symbol == symbol && item.ret > since);
+                let count = reads.map(|read| on_read(read.ret)).count();
+                if count == 0 {
+                    break;
+                }
+                position.placed += count;
+                position.unplaced_reads -= count;
+            }
+        }
+        Ok(())
+    }
 
-fn is_refuted(accesses: &[Access<'_>], steps: &mut u64) -> bool {
-    matches!(has_order(accesses, steps), Ok(false))
-}
+    /// Places a pending write and the reads that can directly follow it.
+    fn place(&mut self, state: &mut State, region: usize, write: Item) -> Result<(), OutOfBudget> {
+        state.position.fronts[region].pending.retain(|item| item.call != write.call);
+        state.position.placed += 1;
+        self.place_reads(state, write.symbol, write.call, drop)
+    }
 
-/// Finds by bisection the read that ends the shortest prefix without a valid order. `accesses` as a whole must have no
-/// valid order.
-fn first_unexplained_read<'h>(accesses: &[Access<'h>], steps: &mut u64) -> Access<'h> {
-    let mut reads: Vec<_> = accesses.iter().filter(|access| !access.is_write).collect();
-    reads.index_sort_by_key(|read| read.ret);
+    /// Whether all reads of a put can directly follow it. They must, since values are unique.
+    fn is_ready(&self, position: &Position, put: Item) -> bool {
+        position.fronts.iter().enumerate().all(|(region, front)| {
+            self.waits.get(&(put.symbol, region)).is_none_or(|wait| {
+                front.admitted >= wait.admitted
+                    && front.pending.iter().all(|item| item.symbol == put.symbol || item.ret > wait.until)
+            })
+        })
+    }
 
-    let mut low = 0;
-    let mut high = reads.len() - 1;
-    while low < high {
-        let middle = low.midpoint(high);
-        if is_refuted(&prefix(accesses, reads[middle].ret), steps) {
-            high = middle;
-        } else {
-            low = middle + 1;
+    /// Places puts until no more can come next.
+    fn place_puts(&mut self, state: &mut State) -> Result<(), OutOfBudget> {
+        let mut puts = Vec::new();
+        loop {
+            let before = state.position.placed;
+            puts.extend(state.position.pending().filter(|(_, item)| item.is_write && item.symbol != ABSENT));
+            self.pay((1 + puts.len()) * self.regions.len())?;
+            for (region, put) in puts.drain(..) {
+                if self.is_ready(&state.position, put) {
+                    self.place(state, region, put)?;
+                }
+            }
+            if state.position.placed == before {
+                return Ok(());
+            }
         }
     }
-    *reads[high]
-}
 
-/// The reads that had completed by position `end` of the history, and the writes that had begun.
-fn prefix<'h>(accesses: &[Access<'h>], end: usize) -> Vec<Access<'h>> {
-    accesses
-        .iter()
-        .filter(|access| if access.is_write { access.call < end } else { access.ret <= end })
-        .copied()
-        .collect()
-}
-
-fn is_observed_put(access: &Access<'_>, accesses: &[Access<'_>]) -> bool {
-    access.is_write
-        && !access.value.is_null()
-        && accesses.iter().any(|read| !read.is_write && read.value == access.value)
-}
-
-fn without<'h>(accesses: &[Access<'h>], removed: &Access<'h>) -> Vec<Access<'h>> {
-    let mut rest = accesses.to_vec();
-    rest.retain(|access| access.call != removed.call);
-    // Dropping a delete could make a correct read of absence look wrong. So the delete stays, as an indeterminate
-    // write.
-    if removed.is_write && removed.value.is_null() {
-        rest.push(Access { ret: OPEN, ..*removed });
+    /// Pushes the state after each pending delete, the first to complete last.
+    fn try_acknowledged_deletes(&mut self, state: &State, stack: &mut Vec<State>) -> Result<(), OutOfBudget> {
+        let pending = state.position.pending();
+        let mut deletes: Vec<_> =
+            pending.filter(|(_, item)| item.is_write && item.symbol == ABSENT).collect();
+        deletes.sort_by_key(|(_, delete)| Reverse(delete.ret));
+        for (region, delete) in deletes {
+            let mut next = self.copy(state)?;
+            self.place(&mut next, region, delete)?;
+            stack.push(next);
+        }
+        Ok(())
     }
-    rest
+
+    /// Pushes the state after each indeterminate delete that a read needs, the first to begin last. Of the deletes that explain the
+    /// same reads, only the last to begin is tried: the others can explain at least as much later.
+    fn try_indeterminate_deletes(
+        &mut self,
+        state: &State,
+        stack: &mut Vec<State>,
+    ) -> Result<(), OutOfBudget> {
+        if state.position.pending().all(|(_, item)| item.is_write || item.symbol != ABSENT) {
+            return Ok(());
+        }
+        // For each read that can come next, the number of recent deletes that began before it completed.
+        let (mut counts, recent) = (Vec::new(), &state.position.recent);
+        let mut trial = self.copy(state)?;
+        self.place_reads(&mut trial, ABSENT, 0, |ret| {
+            counts.push(recent.partition_point(|&call| call < ret))
+        })?;
+        counts.sort_unstable();
+        counts.dedup();
+
+        for count in counts.into_iter().rev() {
+            if let Some(last) = count.checked_sub(1) {
+                let mut next = self.copy(state)?;
+                let since = next.position.recent.remove(last);
+                self.place_reads(&mut next, ABSENT, since, drop)?;
+                stack.extend(Some(next).filter(|next| next.position.placed > state.position.placed));
+            } else if state.spare == 0 {
+                self.shortage = self.shortage.max(Some(state.position.placed));
+            } else {
+                stack.push(State { spare: state.spare - 1, ..self.copy(&trial)? });
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Turns the recent deletes that began before every unplaced access completed into spare ones.
+fn count_spare(state: &mut State) {
+    let Position { fronts, recent, .. } = &mut state.position;
+    let limit = fronts.iter().map(Front::limit).min().unwrap_or(OPEN);
+    state.spare += recent.drain(..recent.partition_point(|&call| call < limit)).count();
 }

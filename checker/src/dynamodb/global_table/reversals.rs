@@ -10,36 +10,41 @@
 use std::collections::BTreeSet;
 
 use super::access::Access;
-use super::order::{OutOfSteps, contradiction};
+use super::proof::contradiction;
 use crate::anomaly::dynamodb::{REPLICATED_DELETE_UNDONE, REPLICATED_WRITE_LOST};
 use crate::collections::collect_tree::CollectTree;
-use crate::collections::index_sort::IndexSort;
 use crate::finding::Finding;
 use crate::finding::absence::{Absence, Course};
 use crate::finding::cause::{Cause, Evidence, MissedWrite, Persistence, Repetition, causes};
 use crate::finding::facts::copies::CopyFacts;
 use crate::history::Key;
+use crate::verdict::Budget;
 use crate::verdict::collector::Findings;
 
-/// Reports every reversal of one key. `failed` has the writes that failed, and `all` the other operations. If the search budget
-/// `steps` runs out, the key is reported as undecided.
+/// How many of the latest deletes before a wrong read its finding shows.
+const DELETES_CITED: usize = 20;
+
+/// Reports every reversal of one key. `failed` has the writes that failed, and `all` the other operations. If `budget`
+/// runs out, the key is reported as undecided.
 pub(super) fn check<'h>(
     key: &Key,
     all: &[Access<'h>],
     failed: &[Access<'h>],
-    steps: &mut u64,
+    budget: &mut Budget,
     findings: &mut Findings,
 ) {
     let mut rest = all.to_vec();
     loop {
-        match contradiction(&rest, steps) {
+        let is_first = rest.len() == all.len();
+        match contradiction(&rest, budget) {
             Ok(None) => return,
-            Ok(Some((read, proof))) => {
+            // A proof that was cut short may blame too late a read, so it serves only if the key has no other.
+            Ok(Some((read, proof))) if is_first || budget.steps > 0 => {
                 let reversal = Reversal::new(read, proof, all, failed);
                 rest.retain(|access| !reversal.explains(access));
                 findings.add(reversal.finding(key));
             }
-            Err(OutOfSteps) => {
+            _ => {
                 return findings
                     .undecided(format!("key {key}: the search for an order of its writes ran out of steps"));
             }
@@ -70,11 +75,10 @@ struct Reversal<'a, 'h> {
 impl<'a, 'h> Reversal<'a, 'h> {
     fn new(
         read: Access<'h>,
-        mut proof: Vec<Access<'h>>,
+        proof: Vec<Access<'h>>,
         all: &'a [Access<'h>],
         failed: &'a [Access<'h>],
     ) -> Self {
-        proof.index_sort_by_key(|access| access.call);
         let until = all.iter().find(|later| moves_on(&read, later)).map_or(usize::MAX, |later| later.call);
         Self { read, proof, all, failed, until }
     }
@@ -213,12 +217,14 @@ impl<'a, 'h> Reversal<'a, 'h> {
             later: later.map(Access::facts),
         };
         let ops = self.proof.iter().chain([&self.read]).map(Access::index).collect();
-        let deletes = self.all.iter().filter(|other| other.is_delete() && other.call < self.read.ret);
+        let deletes = self.all.iter().rev().filter(|other| other.is_delete() && other.call < self.read.ret);
         let missed = self.missed();
 
         let causes = causes(self.evidence());
         let mut finding = Finding::new(name(causes.main), Some(key), ops, facts)
-            .with_context(deletes.chain(later).chain(self.failed_delete()).map(Access::index))
+            .with_context(
+                deletes.take(DELETES_CITED).chain(later).chain(self.failed_delete()).map(Access::index),
+            )
             .caused_by(self.source(missed).unwrap_or(missed).index());
         finding.count = self.wrong_reads().count() as u64;
         // A stale read whose write was overwritten later is no candidate for a loss.

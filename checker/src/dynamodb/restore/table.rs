@@ -63,7 +63,7 @@ impl<'a, 'h> Restored<'a, 'h> {
             sources.insert(key.as_str(), shown);
         }
         let is_too_new = sources.values().flatten().flatten().any(|write| self.is_future(write));
-        for key in writes.0.keys().filter(|key| !items.contains_key(*key)) {
+        for key in writes.keys().filter(|key| !items.contains_key(*key)) {
             sources.insert(key, self.check_absence(key, is_too_new));
         }
         if self.found.iter().any(|finding| finding.name() != RESTORE_PHANTOM) {
@@ -72,9 +72,7 @@ impl<'a, 'h> Restored<'a, 'h> {
             for (key, own) in
                 sources.iter_mut().filter(|(key, own)| !items.contains_key(**key) && !own.is_empty())
             {
-                let deletes =
-                    self.writes_of(key).iter().filter(|write| write.value.is_null() && !write.failed());
-                *own = [None].into_iter().chain(deletes.map(Some)).collect();
+                *own = [None].into_iter().chain(writes.of(key).deletes().map(Some)).collect();
             }
         }
         if whole_transactions {
@@ -110,10 +108,6 @@ impl<'a, 'h> Restored<'a, 'h> {
         self.found.push(Finding::new(causes[0], Some(&key.into()), ops, facts).named_after_mildest(causes));
     }
 
-    fn writes_of(&self, key: &str) -> &'a [Write<'h>] {
-        self.writes.0.get(key).map_or(&[], Vec::as_slice)
-    }
-
     fn is_future(&self, write: &Write<'_>) -> bool {
         write.start > self.window.to.min(self.ended)
     }
@@ -121,43 +115,36 @@ impl<'a, 'h> Restored<'a, 'h> {
     /// Of the writes that were acknowledged before the window, the last to begin. It overwrote every write that
     /// completed before it began, so the restore must show none of those.
     fn settled(&self, key: &str) -> Option<&'a Write<'h>> {
-        self.writes_of(key)
-            .iter()
-            .filter(|write| write.end < self.window.from)
-            .max_by_key(|write| write.start)
+        self.writes.of(key).settled(self.window.from)
     }
 
     /// The distinct values that a correct restore could have shown for `key`, at most `LISTED`. Null stands for absence.
     fn expected(&self, key: &str) -> Vec<Value> {
         let mut values = Vec::new();
-        for value in
-            self.possible(key).into_iter().map(|write| write.map_or(&Value::Null, |write| write.value))
-        {
-            if values.len() < LISTED && !values.contains(value) {
+        for value in self.possible(key).map(|write| write.map_or(&Value::Null, |write| write.value)) {
+            if !values.contains(value) {
                 values.push(value.clone());
+            }
+            if values.len() == LISTED {
+                break;
             }
         }
         values
     }
 
     /// The writes of `key` that can have been current within the window, with `None` if its initial absence can have been.
-    fn possible(&self, key: &str) -> Sources<'a, 'h> {
+    fn possible(&self, key: &str) -> impl Iterator<Item = Option<&'a Write<'h>>> + use<'a, 'h> {
         let settled = self.settled(key);
-        let is_possible = |write: &&Write<'_>| {
-            !write.failed()
-                && !self.is_future(write)
-                && settled.is_none_or(|settled| write.end >= settled.start)
-        };
-        let initial = settled.is_none().then_some(None);
-        initial.into_iter().chain(self.writes_of(key).iter().filter(is_possible).map(Some)).collect()
+        let since = settled.map_or(0, |settled| settled.start);
+        let writes = self.writes.of(key).overlapping(since, self.window.to.min(self.ended));
+        settled.is_none().then_some(None).into_iter().chain(writes.map(Some))
     }
 
     /// Reports the restored `value` of `key` if it is a phantom, was written after the window, or was overwritten before it.
     /// Returns its write, unless there is none or it failed.
     fn check_item(&mut self, key: &str, value: &Value) -> Option<&'a Write<'h>> {
         let restore = self.restore.clone();
-        let Some(write) = self.writes_of(key).iter().find(|write| !value.is_null() && write.value == value)
-        else {
+        let Some(write) = self.writes.of(key).put_of(value) else {
             let facts = CopyFacts::UnwrittenItem { restore, observed: value.clone() };
             self.report(&[RESTORE_PHANTOM], key, &[], facts);
             return None;
@@ -188,14 +175,13 @@ impl<'a, 'h> Restored<'a, 'h> {
     /// A wrong absence is either a missing put or a delete from after the window. The delete is assumed if
     /// `is_too_new`, which says that another item shows a write from after the window.
     fn check_absence(&mut self, key: &str, is_too_new: bool) -> Sources<'a, 'h> {
-        let mut sources = self.possible(key);
-        sources.retain(|source| source.is_none_or(|write| write.value.is_null()));
+        let sources: Sources<'a, 'h> =
+            self.possible(key).filter(|source| source.is_none_or(|write| write.value.is_null())).collect();
         let Some(put) = self.settled(key).filter(|_| sources.is_empty()) else { return sources };
-        let is_late_delete = |write: &&Write<'_>| {
-            write.value.is_null() && !write.failed() && self.is_future(write) && write.start < self.ended
-        };
+        let is_late_delete = |write: &&Write<'_>| self.is_future(write) && write.start < self.ended;
         let (restore, expected) = (self.restore.clone(), self.expected(key));
-        match self.writes_of(key).iter().find(is_late_delete) {
+        let late_delete = self.writes.of(key).deletes().find(is_late_delete);
+        match late_delete {
             Some(delete) if is_too_new => {
                 let facts = CopyFacts::FutureDeleteRestored {
                     restore,

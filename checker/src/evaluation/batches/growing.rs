@@ -4,18 +4,16 @@
 //! estimates the memory that checking some events takes.
 //!
 //! The ordinary checks, verifiers and diagnoses run on the events so far, in which open operations are indeterminate. A
-//! finding counts only if no later event can explain it away ([`prefix`]), or give it a name that is allowed ([`renaming`]).
+//! finding counts only if no later event can explain it away ([`prefix`]), or give it a name that is allowed ([`Allowed`]).
 //! If the checks treat keys independently, they get only the keys that have new events ([`recent`]).
 //!
 //! The checks of the final state run after a checkpoint, on the keys whose final reads it has made. Nobody writes those again.
 
 mod recent;
-mod renaming;
 
 use std::collections::BTreeSet;
 
 use recent::Recent;
-use renaming::{Allowed, Grade, ORIGINS, names_causes};
 
 use super::{Divisibility, prefix};
 use crate::accounting::checks::{OnPrefix, RuleSource, on_prefix};
@@ -24,6 +22,7 @@ use crate::anomaly::dynamodb::PHANTOM_ITEM;
 use crate::collections::index_sort::IndexSort;
 use crate::dynamodb::add_checks;
 use crate::evaluation::Plan;
+use crate::evaluation::renaming::{Allowed, Grade, ORIGINS, names_causes};
 use crate::finding::{Finding, Verification};
 use crate::history::{Event, FINAL, History, Key, Process};
 use crate::promise::constrains_final_state;
@@ -203,6 +202,6 @@ impl Growing {
     fn is_certain(&self, finding: &Finding) -> bool {
         finding.verification != Verification::Refuted
             && !NEED_WHOLE_HISTORY.contains(&finding.name())
-            && !self.allowed.may_accept(finding)
+            && !self.allowed.may_accept(&finding.check, finding)
     }
 }

@@ -10,6 +10,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use rustc_hash::FxHashSet;
 use serde_json::Value;
 
 use super::bounds::{Bounds, OutOfBounds};
@@ -130,7 +131,12 @@ impl<'a, 'h> Causes<'a, 'h> {
     /// excluded.
     pub(super) fn problem_of(&self, account: &str) -> Problem<'h> {
         let reads: Vec<_> = self.reads.iter().copied().filter(|read| self.counts(read, account)).collect();
-        Problem::new(&[account], self.initial, &self.with_faults(None, |name| name == account), &reads)
+        Problem::new(
+            &[account],
+            self.initial,
+            &self.with_faults(None, usize::MAX, |name| name == account),
+            &reads,
+        )
     }
 
     /// The transfers, plus assumed transfers that model the lasting faults, and the reads of which no fault has excluded any
@@ -138,7 +144,7 @@ impl<'a, 'h> Causes<'a, 'h> {
     pub(super) fn remainder(&self) -> (Vec<Transfer<'h>>, Vec<&'a Operation<'h>>) {
         let excluded: BTreeSet<u64> = self.left_out.iter().map(|&(read, _)| read).collect();
         let reads = self.reads.iter().copied().filter(|read| !excluded.contains(&read.index));
-        (self.with_faults(None, |_| true), reads.collect())
+        (self.with_faults(None, usize::MAX, |_| true), reads.collect())
     }
 
     /// Whether a read's balance of this account is still checked, because no fault has excluded it.
@@ -148,9 +154,21 @@ impl<'a, 'h> Causes<'a, 'h> {
 
     /// The transfers that touch an account for which `wanted` is true, plus assumed transfers that model the lasting faults,
     /// sorted by invocation. A fault that ends also gets its reversal. `except` is the index in `found` of a fault to leave out.
-    fn with_faults(&self, except: Option<usize>, wanted: impl Fn(&str) -> bool) -> Vec<Transfer<'h>> {
+    /// Real transfers that began after the position `end` are left out too.
+    fn with_faults(
+        &self,
+        except: Option<usize>,
+        end: usize,
+        wanted: impl Fn(&str) -> bool,
+    ) -> Vec<Transfer<'h>> {
         let is_wanted = |transfer: &&Transfer<'h>| wanted(&transfer.from) || wanted(&transfer.to);
-        let mut transfers: Vec<_> = self.transfers.iter().filter(is_wanted).cloned().collect();
+        let mut transfers: Vec<_> = self
+            .transfers
+            .iter()
+            .take_while(|it| it.operation.call <= end)
+            .filter(is_wanted)
+            .cloned()
+            .collect();
         for (_, found) in self.found.iter().enumerate().filter(|&(at, _)| Some(at) != except) {
             if let Symptom::Lasting { suspects, until } = &found.symptom {
                 transfers.push(suspects[0].effect.clone());
@@ -164,7 +182,7 @@ impl<'a, 'h> Causes<'a, 'h> {
     /// Reports the faults that the search or the bounds prove. Unproven faults and unexplained reads make the rest
     /// `unknown`. `wrong` holds the balances that are outside their bounds when none of these faults is assumed.
     pub(super) fn report(&self, wrong: &[OutOfBounds<'h>], findings: &mut Findings) {
-        let transfers = self.with_faults(None, |_| true);
+        let transfers = self.with_faults(None, usize::MAX, |_| true);
         let all =
             Bounds::check(self.initial, &transfers, self.reads, |read, account| self.counts(read, account))
                 .wrong;
@@ -174,10 +192,11 @@ impl<'a, 'h> Causes<'a, 'h> {
         all.into_iter().for_each(|one| by_read.entry(one.read.index).or_default().push(one));
         let (before, mut unproven, mut counted) = (findings.count(), BTreeMap::new(), BTreeSet::new());
         let losses = self.losses(&by_read);
+        let anyway: FxHashSet<_> = remaining.iter().map(|wrong| (wrong.read.index, wrong.account)).collect();
         for (at, found) in self.found.iter().enumerate() {
             let found = losses.get(&at).unwrap_or(found);
             let proof = match &found.symptom {
-                Symptom::Lasting { suspects, .. } => self.proof_of(at, &suspects[0].effect, &remaining),
+                Symptom::Lasting { suspects, .. } => self.proof_of(at, &suspects[0].effect, &anyway),
                 _ => by_read.get(&found.read.index).cloned().unwrap_or_default(),
             };
             let finding = self.finding(found, &proof);
@@ -235,20 +254,22 @@ impl<'a, 'h> Causes<'a, 'h> {
     }
 
     /// The proof of the lasting fault `found[at]`, whose effect on the balances is `effect`: the balances that are outside their
-    /// bounds without the fault but not with it, of the first read that has any. `remaining` holds those that are outside with
-    /// all faults assumed. Empty if the bounds do not prove the fault.
+    /// bounds without the fault but not with it, of the first read that has any. `anyway` has the read and account of those that
+    /// are outside with all faults assumed. Empty if the bounds do not prove the fault.
     fn proof_of(
         &self,
         at: usize,
         effect: &Transfer<'_>,
-        remaining: &[OutOfBounds<'h>],
+        anyway: &FxHashSet<(u64, &str)>,
     ) -> Vec<OutOfBounds<'h>> {
         let is_affected = |account: &str| effect.from == account || effect.to == account;
         let counts = |read: &Operation<'_>, account: &str| is_affected(account) && self.counts(read, account);
-        let anyway: BTreeSet<_> =
-            remaining.iter().map(|wrong| (wrong.read.index, wrong.account)).collect_tree();
+        // Far beyond the end of the sweep, the balances are wrong by faults that are not known.
+        let known = self.rest.map_or(usize::MAX, |rest| 2 * rest.read.call);
+        let reads = &self.reads[..self.reads.partition_point(|read| read.call <= known)];
+        let end = reads.iter().filter_map(|read| read.ret).max().unwrap_or(0);
         let mut wrong =
-            Bounds::check(self.initial, &self.with_faults(Some(at), is_affected), self.reads, counts).wrong;
+            Bounds::check(self.initial, &self.with_faults(Some(at), end, is_affected), reads, counts).wrong;
         wrong.retain(|wrong| {
             counts(&wrong.read, wrong.account)
                 && wrong.read.ret >= self.found[at].read.ret

@@ -22,6 +22,9 @@ use crate::history::Operation;
 use crate::invariants::bank::Transfer;
 use crate::verdict::Budget;
 
+/// The step limit of [`is_beyond_lag`]: a base amount, and an amount per transfer that lets a beam of 64 states pass.
+const EARLY_STEPS: (u64, u64) = (5_000_000, 10_000);
+
 /// A read of an old state, as its index in `problem.reads`, and the first transfer that it misses although that was acknowledged
 /// before the read began, if there is one.
 pub(super) struct LaggingRead {
@@ -49,6 +52,21 @@ pub(super) fn lagging_reads(
         transfer_order = search_with_lag(problem, None, Some(current), budget);
     }
     Some(place_reads(problem, transfer_order?))
+}
+
+/// Whether a brief search shows that lag does not explain the reads that complete by the position `until`. It then explains no
+/// longer history either. False if the initial balances are unknown, since later reads may be the better guide to them.
+pub(super) fn is_beyond_lag(problem: &Problem<'_>, until: usize, budget: &mut Budget) -> bool {
+    let Some(origin) = known_origin(problem) else { return false };
+    let mut early = problem.clone();
+    early.reads.retain(|read| read.ret <= until);
+
+    let transfers = problem.moves.partition_point(|transfer| transfer.call < until) as u64;
+    let mut share = Budget { steps: budget.steps.min(EARLY_STEPS.0 + EARLY_STEPS.1 * transfers), ..*budget };
+    budget.steps -= share.steps;
+    let order = search_with_lag(&early, Some(origin), None, &mut share);
+    budget.steps += share.steps;
+    order.is_none()
 }
 
 /// Describes an acknowledged transfer that the last reads of the history miss. `None` unless lag explains every read

@@ -7,7 +7,7 @@
 //! explanation for each read that fits none. Such a read with its explanation is a *fault*. A *faulty transfer* was lost,
 //! applied twice, or applied although it failed. A *problem* holds the transfers (*moves*) and reads to order.
 
-use super::lag::{LaggingRead, Reach, lagging_reads};
+use super::lag::{LaggingRead, Reach, is_beyond_lag, lagging_reads};
 use super::problem::Problem;
 use super::search::{Limits, Order, search};
 use super::state::State;
@@ -22,23 +22,39 @@ use crate::verdict::Budget;
 /// How many transfers are tried for each assumption.
 const TRIED: usize = 16;
 
+/// If the sweep blamed several transfers, a position soon after the first by which lag has failed to explain the reads. Only a
+/// transfer that began before it can then be the one fault, which spares a search of the whole history for each of the others.
+pub(super) fn limit_of_lag(problem: &Problem<'_>, swept: &Swept<'_>, budget: &mut Budget) -> Option<usize> {
+    let mut lasting = swept.faults.iter().filter(|fault| is_permanent(fault));
+    let (first, _) = lasting.next().zip(lasting.next())?;
+    let until = problem.reads.get(first.read + CONFIRMING)?.ret;
+    is_beyond_lag(problem, until, budget).then_some(until)
+}
+
 /// Looks for a simpler explanation than `swept`: lagging reads, one faulty transfer, or both. Returns the result that
-/// replaces `swept`, or `None` to keep it. `attempts` has all transfers, failed ones too.
+/// replaces `swept`, or `None` to keep it. `attempts` has all transfers, failed ones too. `limit` is the [`limit_of_lag`].
 pub(super) fn recheck<'h>(
     problem: &Problem<'h>,
     attempts: &[Transfer<'h>],
     swept: &Swept<'h>,
+    limit: Option<usize>,
     budget: &mut Budget,
 ) -> Option<Swept<'h>> {
     let doubtful = doubtful_read(swept)?;
-    let faults = match with_lag(problem, swept.refuted, budget) {
+    let suspects = || {
+        let mut suspects = candidates(problem, attempts, doubtful).unwrap_or_default();
+        suspects.retain(|suspect| limit.is_none_or(|limit| suspect.effect.operation.call < limit));
+        suspects
+    };
+    let lagging = if limit.is_none() { with_lag(problem, swept.refuted, budget) } else { None };
+    let faults = match lagging {
         Some(lagging) if !swept.faults.iter().any(is_permanent) => lagging,
         // Few accounts go through the same balances again and again, so enough lag explains nearly anything.
-        Some(lagging) => with_faulty_transfer(problem, attempts, doubtful, budget)
+        Some(lagging) => with_faulty_transfer(problem, &suspects(), budget)
             .filter(|faults| is_much_simpler(faults, &lagging))
             .unwrap_or(lagging),
         None if swept.faults.len() == 1 && matches!(swept.end, End::Explained { .. }) => return None,
-        None => with_faulty_transfer(problem, attempts, doubtful, budget)?,
+        None => with_faulty_transfer(problem, &suspects(), budget)?,
     };
     Some(Swept { faults, end: End::Explained { late: 0, unseen: 0 }, refuted: swept.refuted, absence: None })
 }
@@ -114,19 +130,17 @@ struct Fit<'h> {
     lagging: Vec<Fault<'h>>,
 }
 
-/// Tries to explain all reads by one faulty transfer near the read at index `doubtful`: first without lag, and then with it.
+/// Tries to explain all reads by one of the `candidates` for a faulty transfer: first without lag, and then with it.
 /// Returns the faults of the lagging reads, followed by one permanent fault that lists the transfers which need the least lag.
-/// `None` if no transfer fits. `attempts` has all transfers that were sent.
+/// `None` if no transfer fits.
 fn with_faulty_transfer<'h>(
     problem: &Problem<'h>,
-    attempts: &[Transfer<'h>],
-    doubtful: usize,
+    candidates: &[Suspect<'h>],
     budget: &mut Budget,
 ) -> Option<Vec<Fault<'h>>> {
-    let candidates = candidates(problem, attempts, doubtful)?;
-    let mut fits = fitting(problem, &candidates, false, budget);
+    let mut fits = fitting(problem, candidates, false, budget);
     if fits.is_empty() {
-        fits = fitting(problem, &candidates, true, budget);
+        fits = fitting(problem, candidates, true, budget);
     }
 
     // A wrong suspect fits too if all reads between it and the right one can be called stale.

@@ -208,13 +208,8 @@ impl Orders<'_, '_> {
     /// Searches for a serial order that keeps the order `respects`, and returns whether there is one. If there is none, adds a
     /// finding whose proof is a minimised set of snapshots that rules one out.
     fn check(&mut self, problem: &Problem<'_>, respects: Respects) -> Answer {
-        // Ordering only the snapshots is much faster than ordering each transfer.
-        if respects == Respects::RealTime && finds_strict_order(problem, &mut self.left) {
-            return Answer::Ordered;
-        }
-
         let budget = self.left;
-        let answer = search(problem, self.operations, respects, &mut self.left);
+        let answer = self.decide(problem, respects);
         if answer != Answer::Impossible {
             return answer;
         }
@@ -239,6 +234,15 @@ impl Orders<'_, '_> {
         answer
     }
 
+    /// Whether a serial order keeps the order `respects`.
+    fn decide(&mut self, problem: &Problem<'_>, respects: Respects) -> Answer {
+        // Ordering only the snapshots is much faster than ordering each transfer, and an order in real time satisfies every level.
+        if finds_strict_order(problem, &mut self.left) {
+            return Answer::Ordered;
+        }
+        search(problem, self.operations, respects, &mut self.left)
+    }
+
     fn check_funds(&mut self, mut problem: Problem<'_>, respects: Respects, is_as_reported: bool) {
         problem.real_time = RealTime::Global;
         funds::check(&problem, self.operations, respects, is_as_reported, &self.left, &mut self.findings);
@@ -250,9 +254,7 @@ impl Orders<'_, '_> {
         let Some(lasting) = totals.lasting else { return };
         let later = problem_of(Balances::new(), self.operations, |read| read.ret >= lasting.until);
 
-        if !later.conserves_money()
-            || search(&later, self.operations, respects, &mut self.left) != Answer::Ordered
-        {
+        if !later.conserves_money() || self.decide(&later, respects) != Answer::Ordered {
             self.findings.undecided("no order was found for the snapshots after the total went wrong, so they may hide other anomalies".to_owned());
         }
     }

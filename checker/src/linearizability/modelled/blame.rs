@@ -5,11 +5,14 @@
 //! is an operation that constrains the order, and is *mandatory* if it must have taken effect. To *weaken* an operation is to
 //! ignore its response and make its effect optional.
 
-use super::{Object, Weak};
+use super::{Modelled, Object, Vocabulary, Weak};
 use crate::finding::{Facts, Op};
 use crate::history::Moment;
-use crate::linearizability::counterexample::minimise::Core;
+use crate::linearizability::budget::ObjectBudget;
+use crate::linearizability::counterexample::minimise::{Core, Minimiser};
+use crate::linearizability::general::Limits;
 use crate::provenance::causes::{Cause, Exclusion};
+use crate::specification::register::Symbol;
 use crate::verdict::Facet;
 
 impl<O: Clone + Eq> Object<'_, O> {
@@ -68,5 +71,37 @@ impl<O: Clone + Eq> Object<'_, O> {
             }
         };
         cause.exclusions.iter().map(until).min().flatten()
+    }
+}
+
+impl<V: Vocabulary> Modelled<V> {
+    /// The symbol of a part of the result of the entry `denied` that `certificate` needs, and that is therefore blamed. `None`
+    /// if the result has no parts, the certificate is not irreducible, or the budget runs out.
+    pub(super) fn wrong_part(
+        &self,
+        object: &Object<'_, V::Op>,
+        certificate: &Core,
+        denied: usize,
+        budget: &mut ObjectBudget,
+    ) -> Option<Symbol> {
+        let calls: Vec<&V::Op> = object.entries.iter().map(|entry| &entry.said.op).collect();
+        let parts = self.vocabulary.parts(calls[denied], &calls);
+        if parts.is_empty() || !certificate.irreducible {
+            return None;
+        }
+        let mut trial = object.clone();
+        // Minimise over the parts: the parts of the result in `kept` stay, and the others are dropped.
+        let prove = |kept: &[usize], limits: Limits| {
+            let mut is_kept = vec![false; parts.len()];
+            kept.iter().for_each(|&at| is_kept[at] = true);
+            let ignored = (0..parts.len()).filter(|&at| !is_kept[at]).map(|at| parts[at]);
+            let ignored: Vec<Symbol> = ignored.collect();
+            trial.entries[denied].said.op = self.vocabulary.without(calls[denied], &ignored);
+            self.prove(&trial.entries, &certificate.members, limits)
+        };
+        let mut search = Minimiser::new(budget.for_next_proof(), prove);
+        let core = search.core(&(0..parts.len()).collect::<Vec<_>>());
+        budget.shrank(search.steps());
+        core.members.last().filter(|_| core.irreducible).map(|&at| parts[at])
     }
 }

@@ -3,7 +3,8 @@
 //!
 //! A read that may begin at any time stays open for the whole search, which is slow. So the calls of the reads are
 //! moved back in growing steps. An order found at any step shows that lag explains the object. Only the last step,
-//! which allows any lag, can show that it does not.
+//! which allows any lag, can show that it does not. A model's own algorithm does not mind open reads, so it is tried first, with
+//! any lag.
 
 use std::collections::BTreeSet;
 
@@ -13,7 +14,7 @@ use super::{Modelled, Object, Vocabulary, Weak};
 use crate::finding::cause::Persistence;
 use crate::history::Moment;
 use crate::linearizability::budget::ObjectBudget;
-use crate::linearizability::general::Answer;
+use crate::linearizability::general::{Answer, Job};
 use crate::provenance::ObjectKind;
 use crate::specification::register::Symbol;
 
@@ -71,15 +72,19 @@ impl<'a, 'h, V: Vocabulary> LagTrial<'a, 'h, V> {
     /// Searches for an order in which reads may lag, but not permanently: one of the last `Persistence::RESPONSES` reads must
     /// be current. `without_lag` is the result of the search without lag.
     pub(super) fn with_passing_lag(&self, without_lag: Answer, budget: &mut ObjectBudget) -> Answer {
-        if self.is_explained_by_stuck_reads(without_lag, budget) {
+        let (direct, steps) =
+            self.check.solve_directly(&self.jobs(&self.all_but_last(0), usize::MAX), budget.for_trial());
+        budget.searched(steps);
+        let is_refuted = matches!(direct, Some(Answer::Not { .. }));
+        if direct == Some(Answer::Linearizable)
+            || (!is_refuted && self.is_explained_by_stuck_reads(without_lag, budget))
+        {
             return Answer::Linearizable;
         }
 
         let mut result = Answer::Not { at: Moment::END };
-        for from_end in 0..Persistence::RESPONSES {
-            let current = self.last_reads(from_end);
-            let lagging: Vec<usize> =
-                self.reads.iter().copied().filter(|read| !current.contains(read)).collect();
+        for from_end in usize::from(is_refuted)..Persistence::RESPONSES {
+            let lagging = self.all_but_last(from_end);
             match self.solve_in_steps(&lagging, budget) {
                 Answer::Linearizable => return Answer::Linearizable,
                 Answer::Not { .. } => {}
@@ -104,6 +109,12 @@ impl<'a, 'h, V: Vocabulary> LagTrial<'a, 'h, V> {
             answer = self.solve(&lagging, usize::MAX, budget);
         }
         answer == Answer::Linearizable
+    }
+
+    /// The reads other than the `last_reads` for `from_end`.
+    fn all_but_last(&self, from_end: usize) -> Vec<usize> {
+        let current = self.last_reads(from_end);
+        self.reads.iter().copied().filter(|read| !current.contains(read)).collect()
     }
 
     /// The entry index of the read that is followed by exactly `from_end` other reads, if any. If the object has several
@@ -138,18 +149,20 @@ impl<'a, 'h, V: Vocabulary> LagTrial<'a, 'h, V> {
         }
     }
 
-    /// Searches for an order in which each read in `lagging` (entry indices) may precede the last `lag` writes invoked before
-    /// it.
     fn solve(&self, lagging: &[usize], lag: usize, budget: &mut ObjectBudget) -> Answer {
+        let (answer, steps) = self.check.solve_jobs(self.jobs(lagging, lag), budget.for_trial());
+        budget.searched(steps);
+        answer
+    }
+
+    /// The object's jobs, with each read in `lagging` (entry indices) free to precede the last `lag` writes invoked before it.
+    fn jobs(&self, lagging: &[usize], lag: usize) -> Vec<Job<V::Op>> {
         let mut jobs = self.object.jobs();
         for &read in lagging {
             let earlier_writes = self.writes.partition_point(|&call| call < jobs[read].call);
             let first_missed = earlier_writes.checked_sub(lag);
             jobs[read].call = first_missed.map_or(Moment::START, |write| self.writes[write]);
         }
-
-        let (answer, steps) = self.check.solve_jobs(jobs, budget.for_trial());
-        budget.searched(steps);
-        answer
+        jobs
     }
 }

@@ -14,7 +14,7 @@
 //! explained.
 //!
 //! A result with several parts, such as a list, is denied for one part and trusted for the rest ([`Vocabulary::parts`]).
-//! Only the budget ends the check early, and then the rest is undecided.
+//! Only the budget or the bound on naming ends the check early, and then the rest is undecided.
 
 use std::collections::BTreeSet;
 
@@ -50,8 +50,6 @@ struct ObjectCheck<'a, V> {
     check: &'a Modelled<V>,
     interim: &'a Interim<'a>,
     budget: ObjectBudget,
-    /// The steps spent on proving the causes that scans found. Those proofs are few, so they are not charged to `budget`.
-    scan_steps: u64,
     same_until: Unaffected,
     /// Whether what is left of the object has an order if reads lag for a while. None until that is tried.
     lag: Option<Answer>,
@@ -75,7 +73,6 @@ impl<V: Vocabulary> Modelled<V> {
             check: self,
             interim,
             budget: ObjectBudget::new(limits, object.entries.len(), cost),
-            scan_steps: 0,
             same_until: Unaffected::ALL,
             lag: None,
             has_more_than_lag: false,
@@ -94,42 +91,13 @@ impl<V: Vocabulary> Modelled<V> {
             rest,
             findings: check.listing.findings,
             has_more_than_lag: check.has_more_than_lag,
+            naming: check.budget.naming,
             same_until: check.same_until,
             apart: None,
             steps: check.budget.steps,
-            certificate_steps: check.budget.certificate_steps + check.scan_steps,
+            certificate_steps: check.budget.certificate_steps,
         };
         (report, check.listing.tally)
-    }
-
-    /// The symbol of a part of the result of the entry `denied` that `certificate` needs, and that is therefore blamed. `None`
-    /// if the result has no parts, the certificate is not irreducible, or the budget runs out.
-    fn wrong_part(
-        &self,
-        object: &Object<'_, V::Op>,
-        certificate: &Core,
-        denied: usize,
-        budget: &mut ObjectBudget,
-    ) -> Option<Symbol> {
-        let calls: Vec<&V::Op> = object.entries.iter().map(|entry| &entry.said.op).collect();
-        let parts = self.vocabulary.parts(calls[denied], &calls);
-        if parts.is_empty() || !certificate.irreducible {
-            return None;
-        }
-        let mut trial = object.clone();
-        // Minimise over the parts: the parts of the result in `kept` stay, and the others are dropped.
-        let prove = |kept: &[usize], limits: Limits| {
-            let mut is_kept = vec![false; parts.len()];
-            kept.iter().for_each(|&at| is_kept[at] = true);
-            let ignored = (0..parts.len()).filter(|&at| !is_kept[at]).map(|at| parts[at]);
-            let ignored: Vec<Symbol> = ignored.collect();
-            trial.entries[denied].said.op = self.vocabulary.without(calls[denied], &ignored);
-            self.prove(&trial.entries, &certificate.members, limits)
-        };
-        let mut search = Minimiser::new(budget.for_next_proof(), prove);
-        let core = search.core(&(0..parts.len()).collect::<Vec<_>>());
-        budget.shrank(search.steps());
-        core.members.last().filter(|_| core.irreducible).map(|&at| parts[at])
     }
 }
 
@@ -142,6 +110,7 @@ impl<V: Vocabulary> ObjectCheck<'_, V> {
 
     fn list(&mut self, finding: Finding) {
         self.interim.found(&finding);
+        self.budget.found(&finding, self.interim);
         self.listing.list(finding);
     }
 
@@ -190,7 +159,11 @@ impl<V: Vocabulary> ObjectCheck<'_, V> {
         while let Answer::Not { at } = answer {
             let has_budget = self.listing.findings.is_empty() || self.budget.for_search().steps > 0;
             let has_enough = self.lags() && self.listing.is_full(STALE_READ);
-            answer = if has_budget && !has_enough && self.find(left, at, origins) {
+            answer = if has_budget
+                && !has_enough
+                && self.budget.admits_another()
+                && self.find(left, at, origins)
+            {
                 self.solve(left)
             } else {
                 unproved(at)
@@ -252,15 +225,16 @@ impl<V: Vocabulary> ObjectCheck<'_, V> {
 
         // Search what remains for violations that no scan found.
         let left = rest.object(self.check);
-        if unproved.len() < causes.len() {
+        if unproved.len() < causes.len() && self.budget.naming.reason().is_none() {
             answer = self.solve(left);
-            if !only_lags && matches!(answer, Answer::Not { .. }) {
+            if !only_lags && matches!(answer, Answer::Not { .. }) && self.budget.admits_another() {
                 self.try_lag(left, answer);
             }
         }
         answer = self.search_rest(left, answer, &origins);
 
         if !only_lags
+            && self.budget.naming.reason().is_none()
             && are_stale_reads(&self.listing.findings)
             && let Some(trial) = LagTrial::new(self.check, object)
         {
@@ -302,7 +276,10 @@ impl<V: Vocabulary> ObjectCheck<'_, V> {
         object: &Object<'_, V::Op>,
         rest: &mut Remainder<'c, V::Op>,
     ) -> bool {
-        let is_listed = !self.listing.is_full(cause.name) && self.attempts_left > 0;
+        // The first cause of each name is proved in any case, since the scan has done most of the work.
+        let is_listed = !self.listing.is_full(cause.name)
+            && self.attempts_left > 0
+            && (!self.listing.ends_with(cause.name) || self.budget.admits_another());
         let proof = is_listed.then(|| self.certify(rest.object(self.check), cause)).flatten();
         self.attempts_left -= usize::from(is_listed && proof.is_none());
         if proof.is_none() && !self.listing.ends_with(cause.name) {
@@ -345,7 +322,7 @@ impl<V: Vocabulary> ObjectCheck<'_, V> {
         let prove = |members: &[usize], limits: Limits| self.check.prove(&object.entries, members, limits);
         let mut search = Minimiser::new(self.budget.for_one_proof(), prove);
         let certificate = certificate::among(&suspects, object.entries.len(), &mut search);
-        self.scan_steps += search.steps();
+        self.budget.shrank_one(search.steps());
         certificate.map(|certificate| (object.indexes(&certificate), certificate.irreducible))
     }
 

@@ -37,18 +37,26 @@ impl<V: Vocabulary> Modelled<V> {
         jobs.filter(|job| job.call <= last).collect()
     }
 
-    pub(super) fn solve_jobs(&self, mut jobs: Vec<Job<V::Op>>, limits: Limits) -> (Answer, u64) {
-        if let Some(found) = self.vocabulary.unexplained(&jobs) {
-            return (Answer::Not { at: jobs[found.job].ret }, jobs.len() as u64);
+    /// Looks for an answer without the general search, and also returns the steps used.
+    pub(super) fn solve_directly(&self, jobs: &[Job<V::Op>], limits: Limits) -> (Option<Answer>, u64) {
+        if let Some(found) = self.vocabulary.unexplained(jobs) {
+            return (Some(Answer::Not { at: jobs[found.job].ret }), jobs.len() as u64);
         }
+        if self.vocabulary.has_slow_steps() {
+            return (None, 0);
+        }
+        let (answer, spent) = self.vocabulary.decide(jobs, limits);
+        (answer, spent + answer.map_or(0, |_| jobs.len() as u64))
+    }
+
+    pub(super) fn solve_jobs(&self, mut jobs: Vec<Job<V::Op>>, limits: Limits) -> (Answer, u64) {
+        let spent = match self.solve_directly(&jobs, limits) {
+            (Some(answer), steps) => return (answer, steps),
+            (None, spent) => spent,
+        };
         // The constant spares the built-in models a second copy of the engine.
         if const { V::OBJECT_KIND.is_none() } && self.vocabulary.has_slow_steps() {
             return self.solve_by_requests(&[self.vocabulary.initial()], &jobs, limits);
-        }
-
-        let (answer, spent) = self.vocabulary.decide(&jobs, limits);
-        if let Some(answer) = answer {
-            return (answer, spent + jobs.len() as u64);
         }
 
         let limits = Limits { steps: limits.steps.saturating_sub(spent), ..limits };

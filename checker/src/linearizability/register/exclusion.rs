@@ -77,6 +77,13 @@ impl Object<'_> {
         self.set_aside(each.into_iter());
     }
 
+    /// Whether excluding `facet` changes any operation. That includes the condition of a write that is indeterminate, or that
+    /// failed and may be made so.
+    pub(crate) fn depends_on(&self, facet: Facet) -> bool {
+        let changes = |&entry: &Entry| without(entry, facet).is_none_or(|left| left.action != entry.action);
+        self.entries.iter().chain(&self.failed).any(changes)
+    }
+
     /// A copy without any observations of these kinds.
     pub(crate) fn without_all(&self, facets: &[Facet]) -> Self {
         let mut left = self.clone();

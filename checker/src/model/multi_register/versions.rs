@@ -8,6 +8,8 @@
 //! complexity of checking transactional consistency", 2019). A depth-first search visits each such set once. It places a
 //! transaction whose writes are never read as soon as it can, since that prevents nothing. For example, of three concurrent
 //! transactions that write x = 1, write x = 2 and read x = 1, it places the write of 2, the write of 1, and then the read.
+//!
+//! To fail, the search must visit every such set up to the violation. So one pass first looks for a read of an overwritten version.
 
 use std::collections::BTreeSet;
 
@@ -31,7 +33,8 @@ struct Version {
     readers: usize,
     /// The last invocation and the first response among its readers.
     read: Option<(Moment, Moment)>,
-    is_written: bool,
+    /// The interval of its writer, once that is known. It is recorded only for a version that is read.
+    written: Option<(Moment, Moment)>,
 }
 
 /// A transaction that must be placed. Reads and writes are version indexes; version n is the absence of register n.
@@ -98,8 +101,8 @@ impl Search {
         let mut numbers: FxHashMap<(Symbol, Symbol), usize> =
             (0..registers).map(|register| ((register, ABSENT), register as usize)).collect();
         let version = |register| Version { register, ..Version::default() };
-        let absent =
-            (0..registers as usize).map(|register| Version { is_written: true, ..version(register) });
+        let absent = (0..registers as usize)
+            .map(|register| Version { written: Some((Moment::START, Moment::START)), ..version(register) });
         let mut versions: Vec<Version> = absent.collect();
         let mut number = |versions: &mut Vec<Version>, value: (Symbol, Symbol)| {
             *numbers.entry(value).or_insert_with(|| {
@@ -130,14 +133,21 @@ impl Search {
         for (job, mut txn) in jobs.iter().zip(transactions) {
             let mut must = job.must;
             for &write in &txn.writes {
-                let version = &mut versions[write];
-                let Some((_, ret)) = version.read else { continue };
-                if std::mem::replace(&mut version.is_written, true) {
-                    return None;
-                }
+                let Some((_, ret)) = versions[write].read else { continue };
                 (must, txn.ret) = (true, txn.ret.min(ret));
             }
+            for &write in &txn.writes {
+                let version = &mut versions[write];
+                if version.read.is_some() && version.written.replace((txn.call, txn.ret)).is_some() {
+                    return None;
+                }
+            }
             placed.extend(must.then_some(txn));
+        }
+        // A transaction follows its writers. This keeps a read that may lag from being open long before it can be placed.
+        for txn in &mut placed {
+            let writers = txn.reads.iter().filter_map(|&read| versions[read].written);
+            txn.call = writers.map(|(call, _)| call).fold(txn.call, Moment::max);
         }
         placed.index_sort_by_key(|txn| txn.call);
         let mut writers = vec![BTreeSet::new(); registers as usize];
@@ -152,6 +162,9 @@ impl Search {
     /// Searches for a linearization. Returns whether there is one, or unknown if `limits` ran out, and the number of steps
     /// used.
     pub(super) fn run(mut self, limits: Limits) -> (Answer, u64) {
+        if let Some(at) = self.first_stale_read() {
+            return (Answer::Not { at }, self.transactions.len() as u64);
+        }
         let (mut steps, mut furthest) = (0, Moment::START);
         let mut dead: FxHashSet<(usize, Vec<usize>)> = FxHashSet::default();
         let mut stack = vec![self.frame(Vec::new(), 0)];
@@ -179,6 +192,27 @@ impl Search {
             }
         }
         (Answer::Not { at: furthest }, steps)
+    }
+
+    /// The first response of a transaction that read a version which another had certainly overwritten before its invocation.
+    fn first_stale_read(&self) -> Option<Moment> {
+        // For each register, its writers' invocations in ascending order, each with the first response from there on.
+        let mut later: Vec<Vec<(Moment, Moment)>> = vec![Vec::new(); self.current.len()];
+        for Transaction { call, ret, writes, .. } in &self.transactions {
+            writes.iter().for_each(|&write| later[self.versions[write].register].push((*call, *ret)));
+        }
+        for writers in &mut later {
+            for at in (1..writers.len()).rev() {
+                writers[at - 1].1 = writers[at - 1].1.min(writers[at].1);
+            }
+        }
+        let is_overwritten_by = |read: usize, moment: Moment| {
+            let Version { register, written, .. } = self.versions[read];
+            let next = written.map(|(_, known)| later[register].partition_point(|&(call, _)| call <= known));
+            next.and_then(|next| later[register].get(next)).is_some_and(|&(_, ret)| ret < moment)
+        };
+        let is_stale = |txn: &&Transaction| txn.reads.iter().any(|&read| is_overwritten_by(read, txn.call));
+        self.transactions.iter().filter(is_stale).map(|txn| txn.ret).min()
     }
 
     /// Builds the next backtracking point: adds to `open` the transactions, from index `called` on, that are invoked before the

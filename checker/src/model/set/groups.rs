@@ -11,6 +11,7 @@
 
 use std::collections::HashMap;
 
+use crate::collections::index_sort::IndexSort;
 use crate::linearizability::general::Job;
 use crate::specification::Model;
 use crate::specification::register::Symbol;
@@ -57,8 +58,8 @@ pub(super) struct Grouped {
     indices: HashMap<Symbol, usize>,
     /// The first element of each group, and how many there are.
     groups: Vec<(Symbol, u32)>,
-    /// For each group, the groups that must be complete before it begins.
-    before: Vec<Vec<usize>>,
+    /// For each group, the last group that must be complete before it begins.
+    before: Vec<Option<usize>>,
     /// The elements that reads show and that no operation adds or removes individually. A read checks them only through
     /// the counts of the groups.
     grouped: Elements,
@@ -91,21 +92,16 @@ impl Grouped {
             })
             .collect();
         let mut grouped = Elements::default();
-        for element in reads.iter().flat_map(|shown| shown.iter()) {
-            if !singles.has(element) {
-                grouped.insert(element);
-            }
+        let mut shown_by = vec![0_usize; groups.len()];
+        for element in reads.iter().flat_map(|shown| shown.without([&singles])) {
+            grouped.insert(element);
+            indices.get(&element).into_iter().for_each(|&index| shown_by[index] += 1);
         }
-        let mut before = vec![vec![false; groups.len()]; groups.len()];
-        for shown in &reads {
-            let (inside, outside): (Vec<usize>, Vec<usize>) =
-                (0..groups.len()).partition(|&index| shown.has(groups[index].0));
-            for &later in &outside {
-                inside.iter().for_each(|&earlier| before[later][earlier] = true);
-            }
-        }
-        let listed = |flags: Vec<bool>| (0..flags.len()).filter(|&index| flags[index]).collect();
-        let before = before.into_iter().map(listed).collect();
+        // No two reads each show a group that the other lacks (`precedence`), so the number of reads orders the groups.
+        let mut order: Vec<usize> = (0..groups.len()).collect();
+        order.index_sort_by_key(|&index| shown_by[index]);
+        let mut before = vec![None; groups.len()];
+        order.windows(2).for_each(|pair| before[pair[0]] = Some(pair[1]));
         Self { indices, groups, before, grouped }
     }
 }

@@ -3,12 +3,12 @@
 //!
 //! This is part of the linearizability check of a set. A *job* is an operation with the interval in which it may take effect.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use crate::anomaly::NONLINEARIZABLE;
 use crate::collections::index_sort::IndexSort;
 use crate::history::Moment;
-use crate::linearizability::general::Job;
+use crate::linearizability::general::{END, Job};
 use crate::linearizability::modelled::Unexplained;
 use crate::specification::register::Symbol;
 use crate::specification::set::SetOp;
@@ -45,37 +45,72 @@ pub(super) fn stale_read(jobs: &[Job<SetOp>]) -> Option<Unexplained> {
             removed.entry(element).or_default()[0].push(at);
         }
     }
+    if removed.is_empty() {
+        return None;
+    }
     for (at, job) in jobs.iter().enumerate() {
         if let SetOp::Add(element) = job.op {
             removed.entry(element).and_modify(|changes| changes[1].push(at));
         }
     }
-    let removed: Vec<(Symbol, [Changes; 2])> = removed
+    let removed: BTreeMap<Symbol, [Changes; 2]> = removed
         .into_iter()
         .map(|(element, both)| (element, both.map(|all| Changes::of(all, jobs))))
         .collect();
+
+    // Each acknowledged add obliges the reads that are invoked after it, and return by the first remove that may follow it.
+    let mut obligations = Vec::new();
+    for (&element, [removes, adds]) in &removed {
+        for &add in &adds.ended {
+            let earlier = removes.begun.partition_point(|&remove| jobs[remove].ret <= jobs[add].call);
+            let until = removes.begun.get(earlier).map_or(END, |&remove| jobs[remove].call);
+            obligations.push((jobs[add].ret, until, element));
+        }
+    }
+    obligations.sort_unstable();
+    let mut obligations = obligations.into_iter().peekable();
+
+    let mut reads: Vec<usize> =
+        (0..jobs.len()).filter(|&at| jobs[at].must && matches!(jobs[at].op, SetOp::Read { .. })).collect();
+    reads.index_sort_by_key(|&read| jobs[read].call);
+    let mut in_force = BTreeSet::new();
+    reads.into_iter().find_map(|job| {
+        let Job { op: SetOp::Read { shown, open }, call, ret, .. } = &jobs[job] else { return None };
+        while let Some((_, until, element)) = obligations.next_if(|(since, ..)| since < call) {
+            in_force.insert((until, element));
+        }
+        let required = in_force.range((*ret, 0)..).map(|&(_, element)| element);
+        let suspects = shown.iter().chain(required.filter(|&element| !shown.has(element)));
+        let wrong = suspects.filter(|&element| !open.has(element)).filter_map(|element| {
+            Some((element, contradiction(jobs, job, shown.has(element), removed.get(&element)?)?))
+        });
+        wrong.min_by_key(|&(element, _)| element).map(|(_, found)| found)
+    })
+}
+
+/// The violation, if the read `job` contradicts the `changes` (removes, then adds) of an element that it shows or lacks.
+fn contradiction(
+    jobs: &[Job<SetOp>],
+    job: usize,
+    is_shown: bool,
+    changes: &[Changes; 2],
+) -> Option<Unexplained> {
     let last = |all: &[usize], moment: fn(&Job<SetOp>) -> Moment, before: Moment| {
         all[..all.partition_point(|&job| moment(&jobs[job]) < before)].last().copied()
     };
-    jobs.iter().enumerate().filter(|(_, job)| job.must).find_map(|(job, read)| {
-        let SetOp::Read { shown, open } = &read.op else { return None };
-        removed.iter().filter(|(element, _)| !open.has(*element)).find_map(|(element, changes)| {
-            let is_shown = shown.has(*element);
-            let (same, opposite) = (&changes[usize::from(is_shown)], &changes[usize::from(!is_shown)]);
-            // The read contradicts `missed`. That is legal only if a change that agrees with the read can have taken
-            // effect between the two.
-            let missed = last(&opposite.ended, |job| job.ret, read.call)?;
-            let undone = last(&same.begun, |job| job.call, read.ret);
-            if undone.is_some_and(|undone| jobs[undone].ret > jobs[missed].call) {
-                return None;
-            }
-            let why = if is_shown {
-                "A read shows an element whose removal had been acknowledged"
-            } else {
-                "A read lacks an element whose add had been acknowledged"
-            };
-            let others = std::iter::once(missed).chain(undone).collect();
-            Some(Unexplained::blaming(job, others, NONLINEARIZABLE, why))
-        })
-    })
+    let (same, opposite) = (&changes[usize::from(is_shown)], &changes[usize::from(!is_shown)]);
+    // The read contradicts `missed`. That is legal only if a change that agrees with the read can have taken effect between
+    // the two.
+    let missed = last(&opposite.ended, |job| job.ret, jobs[job].call)?;
+    let undone = last(&same.begun, |job| job.call, jobs[job].ret);
+    if undone.is_some_and(|undone| jobs[undone].ret > jobs[missed].call) {
+        return None;
+    }
+    let why = if is_shown {
+        "A read shows an element whose removal had been acknowledged"
+    } else {
+        "A read lacks an element whose add had been acknowledged"
+    };
+    let others = std::iter::once(missed).chain(undone).collect();
+    Some(Unexplained::blaming(job, others, NONLINEARIZABLE, why))
 }

@@ -3,6 +3,7 @@
 //!
 //! The check of linearizability names its findings after these causes. A `Symbol` is the interned id of an element.
 
+use std::cell::OnceCell;
 use std::collections::BTreeMap;
 
 use rustc_hash::{FxHashMap, FxHashSet};
@@ -47,6 +48,10 @@ struct Element<'h> {
     writes: [Writes; 2],
     /// The reads that return it more than once.
     repeated_in: Vec<usize>,
+    /// The first and the last read that return it, as indexes into `Scan::reads`.
+    shown_in: Option<(usize, usize)>,
+    /// The last response among the reads that return it.
+    shown_until: Moment,
 }
 
 struct Response {
@@ -54,8 +59,8 @@ struct Response {
     call: Moment,
     ret: Moment,
     shown: Elements,
-    /// The latest invocation among the writes that this read shows to have taken effect.
-    newest: Moment,
+    /// The cached result of [`Scan::newest`].
+    newest: OnceCell<Moment>,
 }
 
 struct Scan<'o, 'h> {
@@ -64,6 +69,8 @@ struct Scan<'o, 'h> {
     reads: Vec<Response>,
     /// Indexes into `reads`, in order of completion.
     ended: Vec<usize>,
+    /// For each element with an acknowledged add and a remove, the invocation of its first remove, in ascending order.
+    removed: Vec<(Moment, Symbol)>,
 }
 
 pub(super) fn scan<'h>(operations: &[Operation<'h>]) -> Vec<Cause<'h>> {
@@ -84,7 +91,13 @@ impl<'o, 'h> Scan<'o, 'h> {
         let (mut numbers, mut elements) = (FxHashMap::<ValueKey<'h>, Symbol>::default(), Vec::new());
         let mut number = |elements: &mut Vec<Element<'h>>, value: &'h Value| {
             *numbers.entry(value.into()).or_insert_with(|| {
-                elements.push(Element { value, writes: Default::default(), repeated_in: Vec::new() });
+                elements.push(Element {
+                    value,
+                    writes: Default::default(),
+                    repeated_in: Vec::new(),
+                    shown_in: None,
+                    shown_until: Moment::START,
+                });
                 symbol(elements.len() - 1)
             })
         };
@@ -99,37 +112,75 @@ impl<'o, 'h> Scan<'o, 'h> {
             .iter_mut()
             .flat_map(|element| &mut element.writes)
             .for_each(|writes| writes.index(operations));
-        let is_removed = |(_, element): &(Symbol, &Element<'_>)| {
-            !element.writes[0].all.is_empty() && !element.writes[1].ended.is_empty()
-        };
-        let removed: Vec<Symbol> =
-            (0..).zip(&elements).filter(is_removed).map(|(symbol, _)| symbol).collect();
+        let mut removed = Vec::new();
+        for (symbol, Element { writes: [removes, adds], .. }) in (0..).zip(&elements) {
+            let first = removes.all.first().filter(|_| !adds.ended.is_empty());
+            removed.extend(first.map(|&remove| (call(&operations[remove]), symbol)));
+        }
+        removed.sort_unstable();
         let mut reads = Vec::new();
         for (position, read) in operations.iter().enumerate() {
             let Some(result) = strong_result(read, "read") else { continue };
-            let (mut shown, mut newest) = (Elements::default(), Moment::START);
-            for value in result.as_array().into_iter().flatten() {
+            let shown = result.as_array().into_iter().flatten().map(|value| {
                 let symbol = number(&mut elements, value);
                 let element = &mut elements[symbol as usize];
-                if !shown.insert(symbol) && element.repeated_in.last() != Some(&position) {
+                let is_repeated = element.shown_in.is_some_and(|(_, last)| last == reads.len());
+                if is_repeated && element.repeated_in.last() != Some(&position) {
                     element.repeated_in.push(position);
                 }
-                let added = element.writes[1].all.first().map(|&add| call(&operations[add]));
-                newest = added.filter(|&added| added < end(read)).map_or(newest, |added| newest.max(added));
-            }
-            // If an element had been added by then and is absent, the read also shows its remove.
-            for &symbol in removed.iter().filter(|&&symbol| !shown.has(symbol)) {
-                let [removes, adds] = &elements[symbol as usize].writes;
-                let (remove, add) = (&operations[removes.all[0]], &operations[adds.ended[0]]);
-                if end(add) < newest && call(remove) < end(read) {
-                    newest = newest.max(call(remove));
-                }
-            }
-            reads.push(Response { position, call: call(read), ret: end(read), shown, newest });
+                element.shown_in.get_or_insert((reads.len(), 0)).1 = reads.len();
+                element.shown_until = element.shown_until.max(end(read));
+                symbol
+            });
+            let shown = shown.collect();
+            reads.push(Response {
+                position,
+                call: call(read),
+                ret: end(read),
+                shown,
+                newest: OnceCell::new(),
+            });
         }
         let mut ended: Vec<usize> = (0..reads.len()).collect();
         ended.index_sort_by_key(|&read| reads[read].ret);
-        Self { operations, elements, reads, ended }
+        Self { operations, elements, reads, ended, removed }
+    }
+
+    /// The latest invocation among the writes that `read` shows to have taken effect.
+    fn newest(&self, read: &Response) -> Moment {
+        *read.newest.get_or_init(|| {
+            let adds = |symbol: Symbol| &self.elements[symbol as usize].writes[1];
+            let added = read
+                .shown
+                .iter()
+                .filter_map(|symbol| Some(call(&self.operations[*adds(symbol).all.first()?])));
+            let Some(mut newest) = added.filter(|&added| added < read.ret).max() else {
+                return Moment::START;
+            };
+            // If an element had been added by then and is absent, the read also shows its remove.
+            let later = &self.removed[self.removed.partition_point(|&(removed, _)| removed <= newest)..];
+            for &(removed, symbol) in later.iter().take_while(|&&(removed, _)| removed < read.ret) {
+                if !read.shown.has(symbol) && end(&self.operations[adds(symbol).ended[0]]) < newest {
+                    newest = removed;
+                }
+            }
+            newest
+        })
+    }
+
+    /// The reads that can be wrong about `element`, or be a witness against one that is. Those before and after them lack it
+    /// rightly: it had not been added yet, or a remove may have followed all evidence of its presence.
+    fn concerned(&self, element: &Element<'h>) -> &[Response] {
+        let invoked = |&write: &usize| call(&self.operations[write]);
+        let first_after = |moment: Moment| self.reads.partition_point(|read| read.call < moment);
+        let ([removes, adds], (first, last)) = (&element.writes, element.shown_in.unzip());
+        let evidence = adds.ended.last().map(invoked).max(last.map(|last| self.reads[last].call));
+        let Some(evidence) = evidence else { return &[] };
+
+        let remove = removes.begun.iter().find(|&&remove| end(&self.operations[remove]) >= evidence);
+        let stop = first_after(remove.map_or(Moment::END, invoked)).max(last.map_or(0, |last| last + 1));
+        let start = adds.all.first().map(|add| first_after(invoked(add))).into_iter().chain(first).min();
+        self.reads.get(start.unwrap_or(stop)..stop).unwrap_or_default()
     }
 
     /// The last index in `all` whose operation has its `moment` (such as its invocation) earlier than `before`. `all` must be
@@ -143,11 +194,14 @@ impl<'o, 'h> Scan<'o, 'h> {
     fn missed(&self, symbol: Symbol, element: &Element<'h>) -> Vec<Missed<'h>> {
         let operations = self.operations;
         let mut found: BTreeMap<usize, Vec<Read>> = BTreeMap::new();
+        let reads = self.concerned(element);
+        let Some(first) = reads.first() else { return Vec::new() };
+        let ended = &self.ended[self.ended.partition_point(|&at| self.reads[at].ret < first.call)..];
         let (mut ended, mut wrong) =
-            (self.ended.iter().map(|&at| &self.reads[at]).peekable(), FxHashSet::default());
+            (ended.iter().map(|&at| &self.reads[at]).peekable(), FxHashSet::default());
         // The latest correct read that lacks the element (index 0), and the latest that has it (index 1).
         let mut witnesses = [None::<&Response>; 2];
-        for read in &self.reads {
+        for read in reads {
             while let Some(earlier) = ended.next_if(|earlier| earlier.ret < read.call) {
                 let witness = &mut witnesses[usize::from(earlier.shown.has(symbol))];
                 if !wrong.contains(&earlier.position) && witness.is_none_or(|known| known.call < earlier.call)
@@ -174,7 +228,7 @@ impl<'o, 'h> Scan<'o, 'h> {
                     (None, None) => continue,
                 };
             let Some(write) = write else { continue };
-            let once_existed = read.newest < end(&operations[witness.unwrap_or(write)]);
+            let once_existed = self.newest(read) < end(&operations[witness.unwrap_or(write)]);
             wrong.insert(read.position);
             let read = Read {
                 position: read.position,
@@ -203,10 +257,10 @@ impl<'o, 'h> Scan<'o, 'h> {
         let overwritten_by = element.writes.iter().filter_map(next).min();
         let until = overwritten_by.map_or(Moment::END, |next| call(&operations[next]));
         let since = self.ended.partition_point(|&read| self.reads[read].ret < call(&operations[write]));
-        let later =
-            self.ended[since..].iter().map(|&read| &self.reads[read]).take_while(|read| read.ret < until);
-        let last_seen =
-            later.filter(|read| read.shown.has(symbol) == is_add).last().map(|read| read.position);
+        let until = if is_add { until.min(element.shown_until.next()) } else { until };
+        let stop = self.ended.partition_point(|&read| self.reads[read].ret < until).max(since);
+        let mut later = self.ended[since..stop].iter().map(|&read| &self.reads[read]);
+        let last_seen = later.rfind(|read| read.shown.has(symbol) == is_add).map(|read| read.position);
         let failed = self.last(&element.writes[usize::from(!is_add)].failed, call, end(last));
         let failed = failed.filter(|&at| end(&operations[at]) > call(&operations[write]));
         // The failed write counts only if it began before the end of the first miss after which the write is not seen
@@ -215,8 +269,7 @@ impl<'o, 'h> Scan<'o, 'h> {
         let gone = { gone }
             .find(|read| last_seen.is_none_or(|seen| end(&operations[seen]) < call(read)))
             .unwrap_or(first);
-        let is_unseen =
-            element.writes[1].all == [write] && !self.reads.iter().any(|read| read.shown.has(symbol));
+        let is_unseen = element.writes[1].all == [write] && element.shown_in.is_none();
         Missed {
             write,
             value: element.value,
@@ -246,7 +299,7 @@ impl<'o, 'h> Scan<'o, 'h> {
                 [add] if call(&self.operations[add]) < end(&self.operations[first]) => Some(add),
                 _ => None,
             };
-            let recovers = self.reads.iter().any(is_single);
+            let recovers = self.concerned(element).iter().any(is_single);
             let evidence = Evidence {
                 is_old_state: false,
                 persistence: if recovers { Persistence::Temporary } else { Persistence::Permanent },

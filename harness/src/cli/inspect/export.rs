@@ -10,6 +10,7 @@ use growler_checker::history::Event;
 use growler_results::files::formats;
 use growler_results::files::formats::{Annotations, ExportError, ExportOptions, Exported, Format};
 use growler_results::files::run::{RunFolder, make_beside};
+use growler_results::history::limits::Limits;
 use growler_results::verdict::Verdict;
 
 use crate::error::{Blame, CommandError};
@@ -68,9 +69,13 @@ enum Tool {
 impl ExportCommand {
     pub(crate) fn run(self) -> Result<Verdict, CommandError> {
         self.out.iter().try_for_each(|out| self.check_destination(out)).usage()?;
-        let read = formats::read(&self.run, None);
-        let (_, history) =
-            read.map_err(|e| crate::spec::hint::with_advice_on_history(&self.run, e)).usage()?;
+        // Half of the memory is left for the copies that some formats need.
+        let limits = crate::memory::available().map_or(Limits::NONE, |bytes| Limits::within(bytes / 3 * 2));
+        let read = formats::read_whole(&self.run, limits);
+        let history = read.map_err(|e| crate::spec::hint::with_advice_on_history(&self.run, e)).usage()?;
+        let too_long =
+            || anyhow!("{} does not fit in memory, and an export needs all of it", self.run.display());
+        let history = history.ok_or_else(too_long).environment()?;
         for warning in &history.warnings {
             warn(&format!("growler: warning: {warning}"));
         }

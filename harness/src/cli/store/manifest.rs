@@ -5,8 +5,8 @@ use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, bail, ensure};
+use growler_results::files::input::read_json_text;
 use growler_results::files::run::make_beside;
-use growler_results::text::encoding::decode_text;
 use growler_store::node::has_data;
 use serde::{Deserialize, Serialize};
 
@@ -67,7 +67,7 @@ impl Manifest {
             return Ok(None);
         }
         let parse = || -> anyhow::Result<Self> {
-            let manifest: Self = serde_json::from_str(&decode_text(&fs::read(&file)?)?)?;
+            let manifest: Self = serde_json::from_str(&read_json_text(&file)?)?;
             // Validate the names, since they become paths that may be deleted.
             for (index, node) in manifest.nodes.iter().enumerate() {
                 ensure!(

@@ -126,6 +126,7 @@ impl External {
             logs: run.folder.path().join(log::DIRECTORY),
             clients: AtomicU64::new(0),
             troubles: Mutex::default(),
+            room: Mutex::default(),
             sessions: session::Sessions::default(),
         });
         let prober = |node| Arc::new(tokio::sync::Mutex::new(Client::new(&launcher, node)));

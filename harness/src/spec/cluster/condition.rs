@@ -154,17 +154,9 @@ mod tests {
 
     fn matches(text: &str, page: &str) -> bool {
         let Condition::Http(asked) = condition(text).unwrap() else { panic!("{text} is no page") };
-        asked
-            .matches(
-                &Variables::example(
-                    &["n1".to_owned(), "n2".to_owned()],
-                    1,
-                    &Default::default(),
-                    &Default::default(),
-                ),
-                page,
-            )
-            .unwrap()
+        let nodes = ["n1", "n2"].map(|name| (name.to_owned(), std::net::Ipv4Addr::LOCALHOST));
+        let variables = super::super::Examples::new(nodes, &Default::default()).of(1, &Default::default());
+        asked.matches(&variables, page).unwrap()
     }
 
     #[test]

@@ -36,7 +36,7 @@ impl MembershipCommands {
     pub(super) fn check(&self, variables: &Variables) -> anyhow::Result<()> {
         let changes = [("join", &self.join), ("leave", &self.leave), ("replace", &self.replace)];
         let others = [("split", &self.split), ("members", &self.members), ("placement", &self.placement)];
-        for (commands, via) in [(changes, Some(variables.members[0].clone())), (others, None)] {
+        for (commands, via) in [(changes, Some(variables.members.get(0).clone())), (others, None)] {
             let variables = Variables { via, ..variables.clone() };
             for (name, command) in commands {
                 command.iter().try_for_each(|command| variables.fill(command).map(drop)).context(name)?;

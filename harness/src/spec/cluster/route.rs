@@ -25,7 +25,7 @@ use growler_workloads::descriptor::{Descriptor, TableKind};
 use itertools::Itertools;
 use serde::Deserialize;
 
-use super::template_context::names_node;
+use super::template_context::{Examples, Members, names_node};
 use super::{CLIENT, ClusterFile, Lifecycle, Member, Node, Text, Variables, Written};
 use crate::mechanism::Mechanism;
 
@@ -173,6 +173,7 @@ impl ClusterFile {
             ));
         }
 
+        let members: Members = members.into_iter().collect();
         let mut examples = Vec::new();
         for (index, name) in self.nodes.keys().enumerate() {
             let paths = [name, name, "shared", "growler"].map(str::to_owned);
@@ -242,11 +243,9 @@ impl ClusterFile {
     /// addresses, and with `compose` the host is 127.0.0.1.
     pub(crate) fn client_urls(&self) -> Vec<String> {
         let count = if self.shared_endpoint.is_some() { 1 } else { self.nodes.len() };
-        self.nodes
-            .keys()
-            .take(count)
-            .filter_map(|node| self.example_url(self.link_target(node), self.client_endpoint(node)))
-            .collect()
+        self.example_urls(
+            self.nodes.keys().take(count).map(|node| (self.link_target(node), self.client_endpoint(node))),
+        )
     }
 
     /// All URLs that growler connects to: `client_urls` and, behind a shared endpoint or with backends, the nodes' own, which
@@ -254,21 +253,21 @@ impl ClusterFile {
     pub(crate) fn urls(&self) -> Vec<String> {
         let mut urls = self.client_urls();
         if self.shared_endpoint.is_some() || !self.backends().is_empty() {
-            urls.extend(
-                self.nodes.keys().filter_map(|node| self.example_url(node, self.own_endpoint(node)?)),
-            );
+            let own = self.nodes.keys().filter_map(|node| Some((node.as_str(), self.own_endpoint(node)?)));
+            urls.extend(self.example_urls(own));
         }
         urls
     }
 
-    fn example_url(&self, node: &str, template: &str) -> Option<String> {
-        let names: Vec<String> = self.nodes.keys().cloned().collect();
-        let index = names.iter().position(|name| name == node)?;
-
-        let mut variables = Variables::example(&names, index, &self.nodes[node].ports, &self.vars);
-        for member in variables.members.iter_mut().chain(&mut variables.peers).chain([&mut variables.own]) {
-            member.ip = self.nodes[&member.node].ip();
-        }
-        variables.fill(template).ok().map(|url| self.as_local(url))
+    /// Renders the `endpoints`, each a node and a template.
+    fn example_urls<'a>(&self, endpoints: impl Iterator<Item = (&'a str, &'a str)>) -> Vec<String> {
+        let examples =
+            Examples::new(self.nodes.iter().map(|(name, node)| (name.clone(), node.ip())), &self.vars);
+        let names: Vec<&str> = self.nodes.keys().map(String::as_str).collect();
+        let url = |(node, template): (&str, &str)| {
+            let variables = examples.of(names.binary_search(&node).ok()?, &self.nodes[node].ports);
+            variables.fill(template).ok().map(|url| self.as_local(url))
+        };
+        endpoints.filter_map(url).collect()
     }
 }

@@ -1,23 +1,52 @@
-//! Runs the template engine on a stack that is large enough for each template.
+//! Runs the template engine within limits on its steps and its output, on a stack that is large enough for each template.
 //!
 //! The engine limits nested brackets and blocks, but recurses without a limit over chains, such as `a + a + …`,
 //! `not not …` and `elif`. So the depth is estimated first, and a deep template gets a thread of its own. Plain text
 //! and strings may have any length.
 
+use std::io::{self, Write};
 use std::panic::resume_unwind;
 use std::thread;
 
-use anyhow::{Context, ensure};
-use minijinja::{Environment, UndefinedBehavior, Value};
+use anyhow::{Context, bail, ensure};
+use minijinja::{Environment, ErrorKind, UndefinedBehavior, Value};
 
 const DEPTH_MAX: usize = 20_000;
 /// Every thread's stack has room for this depth of recursion.
 const SHALLOW_DEPTH: usize = 100;
 const STACK_BYTES_PER_LEVEL: usize = 20 << 10;
+/// The most instructions of one rendering. A loop over the largest cluster takes some ten thousand.
+const STEPS_MAX: u64 = 1_000_000;
+const OUTPUT_MIB_MAX: usize = 1;
 
-/// Renders a template. The outer error means that it is too large, and the inner one is the engine's.
+/// Renders a template. The outer error means that it exceeds a limit, and the inner one is the engine's.
 pub(super) fn render(template: &str, context: Value) -> anyhow::Result<Result<String, minijinja::Error>> {
-    with_stack_for(template, || environment().render_str(template, context))
+    let mut output = Output::default();
+    let rendered = with_stack_for(template, || {
+        environment().template_from_str(template)?.render_captured_to(context, &mut output).map(drop)
+    })?;
+    match rendered.as_ref().map_err(minijinja::Error::kind) {
+        Err(ErrorKind::OutOfFuel) => bail!("a template takes more than {STEPS_MAX} steps: shorten its loops"),
+        Err(ErrorKind::WriteFailure) => bail!("a template gives more than {OUTPUT_MIB_MAX} MiB of text"),
+        _ => Ok(rendered.map(|()| String::from_utf8_lossy(&output.0).into_owned())),
+    }
+}
+
+/// The text of a template, which fails to grow beyond the limit.
+#[derive(Default)]
+struct Output(Vec<u8>);
+
+impl Write for Output {
+    fn write(&mut self, text: &[u8]) -> io::Result<usize> {
+        if self.0.len() + text.len() > OUTPUT_MIB_MAX << 20 {
+            return Err(io::ErrorKind::FileTooLarge.into());
+        }
+        self.0.write(text)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
 }
 
 /// Whether a template uses any of these variables. False if it is malformed or too large.
@@ -31,6 +60,7 @@ pub(super) fn uses_any(template: &str, variables: &[&str]) -> bool {
 fn environment() -> Environment<'static> {
     let mut environment = Environment::new();
     environment.set_undefined_behavior(UndefinedBehavior::Strict);
+    environment.set_fuel(Some(STEPS_MAX));
     environment
 }
 

@@ -17,14 +17,13 @@ mod ownership;
 mod tear_down;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs::File;
-use std::io::{Read, Seek, SeekFrom};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use growler_clock::Moment;
 use growler_nemesis::cluster::ProcessState;
 use growler_plan::NodeName;
+use growler_results::files::log_search::LogSearch;
 use growler_results::text::redaction::known::masked_output;
 use parking_lot::{MappedMutexGuard, Mutex, MutexGuard};
 use tokio::sync::OwnedMutexGuard;
@@ -479,20 +478,9 @@ fn log_length(variables: &Variables) -> u64 {
 }
 
 fn probe_log(variables: &Variables, text: &str, offset: u64) -> Result<String, Failure> {
-    let log = since(&variables.log, offset).map_err(|e| not_run(format!("{}: {e}", variables.log)))?;
-
-    match log.contains(text) {
-        true => Ok(text.to_owned()),
-        false => Err(Failure::new(FailureKind::Negative, format!("its log does not contain `{text}`"))),
+    let found = LogSearch::open(variables.log.as_ref(), [text]).and_then(|search| search.find(offset));
+    match found.map_err(|e| not_run(format!("{}: {e}", variables.log)))? {
+        Some(_) => Ok(text.to_owned()),
+        None => Err(Failure::new(FailureKind::Negative, format!("its log does not contain `{text}`"))),
     }
-}
-
-/// The text of the file at `path` from byte `offset` on, decoded lossily.
-fn since(path: &str, offset: u64) -> std::io::Result<String> {
-    let mut file = File::open(path)?;
-    file.seek(SeekFrom::Start(offset))?;
-
-    let mut bytes = Vec::new();
-    file.read_to_end(&mut bytes)?;
-    Ok(String::from_utf8_lossy(&bytes).into_owned())
 }

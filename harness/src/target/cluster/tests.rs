@@ -48,7 +48,8 @@ fn file(status: &str) -> Arc<ClusterFile> {
 
 fn nodes(file: &Arc<ClusterFile>, hosts: &Arc<Hosts>, journal: Journal) -> Arc<Nodes> {
     let members = NODES.map(|node| Member::new(node, 1, [127, 0, 0, 1].into(), BTreeMap::new()));
-    let variables = |index| Variables::of(members.to_vec(), index, Default::default(), &file.vars);
+    let variables =
+        |index| Variables::of(members.iter().cloned().collect(), index, Default::default(), &file.vars);
     let node_variables: BTreeMap<_, _> =
         (0..NODES.len()).map(|index| (NODES[index].to_owned(), variables(index))).collect();
     let sandbox = Sandbox::default();

@@ -6,9 +6,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
+use growler_results::files::input::read_text;
 use serde_json::{Value, json};
 
 use super::{entries_mut, services, unescape};
+use crate::docker::FILE_MIB_MAX;
 
 const IMAGE_CONTEXT: &str = "docker-image://";
 
@@ -133,7 +135,7 @@ fn read_dockerfile(build: &Value) -> Option<String> {
     let text = |key: &str| build[key].as_str().map(unescape);
     text("dockerfile_inline").or_else(|| {
         let file = text("dockerfile").unwrap_or_else(|| "Dockerfile".to_owned());
-        std::fs::read_to_string(Path::new(&text("context")?).join(file)).ok()
+        read_text(&Path::new(&text("context")?).join(file), FILE_MIB_MAX).ok()
     })
 }
 

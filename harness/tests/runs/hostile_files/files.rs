@@ -109,6 +109,7 @@ fn packed(text: &str, times: usize) -> Vec<u8> {
 }
 
 const FULL: &str = "could exhaust memory";
+const EXPANDS: &str = "over 2000 times as many";
 const LONGER: &str = "longer than 8 MiB";
 
 pub(crate) const HISTORIES: &[Case] = &[
@@ -234,16 +235,16 @@ pub(crate) const HISTORIES: &[Case] = &[
     ),
     // Compressed.
     refused("compressed zeros", "read error", &[("h", || bomb(0, 4_000_000_000))]),
-    refused("compressed line ends", FULL, &[("h", || bomb(b'\n', 4_000_000_000))]),
-    refused("compressed events", FULL, &[("h", || packed(&line(0, "invoke", "read", "null"), 2_000_000))]),
+    refused("compressed line ends", EXPANDS, &[("h", || bomb(b'\n', 4_000_000_000))]),
+    refused("compressed events", EXPANDS, &[("h", || packed(&line(0, "invoke", "read", "null"), 2_000_000))]),
     refused(
         "compressed EDN",
-        FULL,
+        EXPANDS,
         &[("h", || packed("{:process :nemesis :type :info :f :x}\n", 2_000_000))],
     ),
     refused(
         "a compressed comment",
-        FULL,
+        EXPANDS,
         &[("h", || [&packed(";", 10_000)[..], &bomb(b'a', 4_000_000_000)].concat())],
     ),
     refused("a window without end", "", &[("h", || vec![0x28, 0xb5, 0x2f, 0xfd, 0, 0xff, 1, 0, 0])]),
@@ -376,8 +377,8 @@ pub(crate) const RUNS: &[Case] = &[
     ),
     refused(
         "a test.json without end",
-        "exceeds the 32 MiB limit",
-        &[HONEST, ("test.json", || vec![b' '; TOO_LONG])],
+        "exceeds the limit of 128 MiB",
+        &[HONEST, ("test.json", || vec![b' '; 129 << 20])],
     ),
     refused("options of small numbers", FULL, &[HONEST, ("test.json", || options(&array("0,", LONG)))]),
     refused("options of objects", FULL, &[HONEST, ("test.json", || options(&array("{\"\":0},", LONG)))]),
@@ -445,7 +446,7 @@ pub(crate) const RUNS: &[Case] = &[
 ];
 
 pub(crate) const SUITES: &[Case] = &[
-    refused("a suite without end", "cannot exceed 1 MiB", &[("s.toml", || vec![b'\n'; TOO_LONG])]),
+    refused("a suite without end", "exceeds the limit of 1 MiB", &[("s.toml", || vec![b'\n'; TOO_LONG])]),
     refused(
         "a matrix without end",
         "too many combinations",

@@ -12,6 +12,7 @@ use growler_checker::history::{
 use growler_plan::check_time;
 
 use super::edn::{ParseError, Position};
+use super::values::check_depth;
 use super::{independent, kafka};
 use crate::history::ReadHistory;
 use crate::history::limits::Allowance;
@@ -37,6 +38,8 @@ pub(super) struct Collector {
     rewinds: Vec<usize>,
     /// Whether the format cannot record extra fields such as `:seek-to-beginning?`.
     omits_fields: bool,
+    /// The events whose values are too deep unless they are pairs `[key value]`, and where each begins.
+    deep: Vec<(usize, Position)>,
 }
 
 /// The most names that a warning lists.
@@ -111,6 +114,9 @@ impl Collector {
         check_time(event.time).map_err(|reason| ParseError::new(at, reason))?;
         self.name_process(&mut event, optional.process, at)?;
         self.rewinds.extend(optional.rewinds.then_some(self.lines.len()));
+        if !event.value.is_text() && check_depth(&*event.value, at).is_err() {
+            self.deep.push((self.lines.len(), at));
+        }
         self.lines.push(u32::try_from(at.line).unwrap_or(u32::MAX));
         self.history.events.push(event);
         Ok(())
@@ -174,6 +180,11 @@ impl Collector {
         self.history.warnings.push(warning);
     }
 
+    fn check_depths(&self) -> Result<(), ParseError> {
+        let events = &self.history.events;
+        self.deep.iter().try_for_each(|&(position, at)| check_depth(&*events[position].value, at).map(drop))
+    }
+
     /// Numbers the named processes and returns the history. Unless it has only completions, this also renames transactions to
     /// `txn`, splits `[key value]` pairs, checks the pairing of events, and converts a Kafka history to operations on logs. Each
     /// conversion adds a warning.
@@ -189,6 +200,7 @@ impl Collector {
             );
         }
         if only_completions {
+            self.check_depths()?;
             return Ok(self.history);
         }
         if rename_transactions(&mut self.history.events) {
@@ -201,6 +213,7 @@ impl Collector {
                     .to_owned(),
             );
         }
+        self.check_depths()?;
         let events = &self.history.events;
         let error_at = |position: usize, reason: String| {
             let line = self.lines.get(position).copied().unwrap_or(0);

@@ -14,11 +14,14 @@ use std::fmt;
 
 pub(super) use reader::Reader;
 
-/// The deepest nesting that is accepted, which prevents a stack overflow.
-pub(super) const DEPTH_MAX: usize = 100;
+use crate::history::VALUE_DEPTH_MAX;
 
-/// The most forms inside one top-level form. No operation has a million elements.
-pub(super) const FORMS_MAX: usize = 1 << 20;
+/// The deepest nesting that is accepted, which prevents a stack overflow. It has room for the deepest value in a pair
+/// `[key value]`, in an operation, in a vector of all operations.
+pub(super) const DEPTH_MAX: usize = VALUE_DEPTH_MAX + 3;
+
+/// The most forms inside one top-level form. It has room for the longest list of a history and the fields of its operation.
+pub(super) const FORMS_MAX: usize = (1 << 20) + 1_000;
 
 /// A line and a column, both from 1. Columns count characters.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

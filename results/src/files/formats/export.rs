@@ -21,6 +21,7 @@ mod knossos;
 use std::borrow::Cow;
 use std::collections::{BTreeSet, HashMap};
 use std::io::{self, Write};
+use std::path::Path;
 
 use growler_checker::collections::collect_tree::CollectTree;
 use growler_checker::history::json_line::numbers::as_given;
@@ -30,8 +31,10 @@ use growler_checker::history::{
 };
 use serde_json::Value;
 
-use super::Format;
 use super::perfetto::{self, Annotations};
+use super::{Format, read_from};
+use crate::history::EVENT_BYTES_MAX;
+use crate::history::zstd_stream::Compressor;
 use edn_text::{name, value as edn};
 
 /// How a history is written.
@@ -86,6 +89,14 @@ pub enum ExportError {
     /// Knossos reads only EDN.
     #[error("Knossos reads jepsen-edn, not {0}")]
     KnossosReadsEdn(&'static str),
+    /// An event at one of the limits would exceed it in this format.
+    #[error("the event {index} is too large for {format}, and growler could not read it back")]
+    TooLarge {
+        /// Its index.
+        index: u64,
+        /// The format's name.
+        format: &'static str,
+    },
     /// An I/O error.
     #[error("cannot write the history: {0}")]
     Io(#[from] io::Error),
@@ -139,9 +150,9 @@ pub fn export_annotated(
     match options.format {
         Format::Jsonl => write_json(&chosen, out)?,
         Format::JsonlZst => {
-            let mut encoder = zstd::stream::write::Encoder::new(out, 3)?;
-            write_json(&chosen, &mut encoder)?;
-            encoder.finish()?.flush()?;
+            let mut compressor = Compressor::new(out);
+            write_json(&chosen, &mut compressor)?;
+            compressor.finish()?;
         }
         Format::Perfetto => {
             let invoked = has_only_completions(&chosen).then(|| with_invocations(chosen.to_vec()));
@@ -190,12 +201,24 @@ fn of_key(events: &[Event], asked: &str) -> Result<Vec<Event>, ExportError> {
     Ok(chosen)
 }
 
-fn write_json(events: &[Event], mut out: impl Write) -> io::Result<()> {
+fn write_json(events: &[Event], out: &mut dyn Write) -> Result<(), ExportError> {
     for event in events {
-        out.write_all(as_given(&serde_json::to_string(event)?).as_bytes())?;
-        out.write_all(b"\n")?;
+        let json = serde_json::to_string(event).map_err(io::Error::from)?;
+        write_line(&as_given(&json), event, Format::Jsonl, out)?;
     }
-    out.flush()
+    Ok(out.flush()?)
+}
+
+/// Writes the line of an event. A long one is read back first: it gains an index and a time, and formats spell and count
+/// values differently.
+fn write_line(line: &str, event: &Event, format: Format, out: &mut dyn Write) -> Result<(), ExportError> {
+    let is_readable = line.len() < EVENT_BYTES_MAX / 4
+        || (line.len() <= EVENT_BYTES_MAX && read_from(line.as_bytes(), Path::new(""), format).is_ok());
+    if !is_readable {
+        return Err(ExportError::TooLarge { index: event.index, format: format.info().name });
+    }
+    out.write_all(line.as_bytes())?;
+    Ok(out.write_all(b"\n")?)
 }
 
 /// Writes the events as EDN maps, one per line. `recorded` has their original indexes, if they were renumbered. With `one_key`,
@@ -205,7 +228,7 @@ fn write_edn(
     recorded: &[Option<u64>],
     one_key: bool,
     out: &mut dyn Write,
-) -> io::Result<()> {
+) -> Result<(), ExportError> {
     // Jepsen's tools take an operation's value from its completion.
     let mut open: HashMap<u64, (Option<&Key>, &Value)> = HashMap::new();
     let mut line = String::new();
@@ -232,10 +255,10 @@ fn write_edn(
         if let Some(&Some(index)) = recorded.get(at) {
             line += &format!(", :recorded {index}");
         }
-        line += "}\n";
-        out.write_all(line.as_bytes())?;
+        line.push('}');
+        write_line(&line, event, Format::JepsenEdn, out)?;
     }
-    out.flush()
+    Ok(out.flush()?)
 }
 
 /// A transaction with the values of its reads removed.

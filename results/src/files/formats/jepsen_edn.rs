@@ -190,7 +190,7 @@ fn event_of(form: Form, words: &mut Converter) -> Result<(Event, OptionalFields)
         None => "nil".to_owned(),
     };
     let value = match fields.value {
-        Some(value) if is_client => argument(&f, words.value(value)?),
+        Some(value) if is_client => argument(&f, words.argument(value)?),
         Some(value) => words.plain(value)?,
         None => Value::Null,
     };

@@ -224,7 +224,7 @@ mod tests {
             let middle = format!(r#"{{"process":1,"type":"invoke","f":"write","value":{middle}}}"#);
             let elements = elements(&middle);
             let array = format!(" [{}]", elements.join(" ,\n"));
-            let lines = read_lines(file, elements.join("\n").as_bytes()).unwrap();
+            let lines = read_lines(file, elements.join("\n").as_bytes(), &mut Limits::NONE.whole()).unwrap();
             assert!(read(array.as_bytes(), file, &mut Limits::NONE.whole()).unwrap() == lines, "{middle}");
         }
     }

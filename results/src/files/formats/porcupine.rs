@@ -151,7 +151,7 @@ fn event_of(
     };
     let value = match value {
         Some(value) if who == ProcessId::Nemesis => words.plain(value)?,
-        Some(value) => words.value(value)?,
+        Some(value) => words.argument(value)?,
         None => Value::Null,
     };
     // The collector sets the process.

@@ -8,12 +8,15 @@
 //! Integers beyond 64 bits, ratios and exact decimals become strings. A tagged value becomes an object with the tag as its
 //! only key, and a set becomes a sorted array. Their memory is bounded by [`growler_checker::history::Room`].
 
+use std::borrow::Borrow;
 use std::collections::HashMap;
 
+use growler_checker::finding::excerpt::is_deeper;
 use growler_checker::history::Names;
 use serde_json::{Map, Number, Value};
 
 use super::edn::{Form, Node, ParseError, Position};
+use crate::history::VALUE_DEPTH_MAX;
 
 /// The EDN type of a word.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -48,12 +51,20 @@ pub(super) struct Converter {
 impl Converter {
     /// Converts a value that checks compare, and records its words' kinds. Fails if a word was seen before as another kind.
     pub(super) fn value(&mut self, form: Form) -> Result<Value, ParseError> {
+        let at = form.at;
+        check_depth(self.argument(form)?, at)
+    }
+
+    /// Converts the `:value` of an operation like [`Self::value`]. Its depth is checked later, since it may be a pair of a key and
+    /// the real value.
+    pub(super) fn argument(&mut self, form: Form) -> Result<Value, ParseError> {
         self.convert(form, Some(0))
     }
 
     /// Converts a value that is only shown, never compared, so its words' kinds are neither recorded nor checked.
     pub(super) fn plain(&mut self, form: Form) -> Result<Value, ParseError> {
-        self.convert(form, None)
+        let at = form.at;
+        check_depth(self.convert(form, None)?, at)
     }
 
     /// Converts a form to JSON. `depth` is its nesting depth in a value that checks compare, or `None` in a value that is only
@@ -156,6 +167,14 @@ impl Converter {
             ),
         ))
     }
+}
+
+/// Fails for a value that is too deep for JSON, in which a long history is stored and any may be exported.
+pub(super) fn check_depth<V: Borrow<Value>>(value: V, at: Position) -> Result<V, ParseError> {
+    if is_deeper(value.borrow(), VALUE_DEPTH_MAX) {
+        return Err(ParseError::new(at, format!("a value is nested more than {VALUE_DEPTH_MAX} deep")));
+    }
+    Ok(value)
 }
 
 /// Sorts a set, so that equal sets give equal arrays: integers by value, then the rest by their text.

@@ -7,7 +7,7 @@
 //! sensitivity as time allows.
 //!
 //! A check's `anomalies` have at least one finding of every name. Depending on the check, they are limited to ten of each
-//! name, or to about 1,000 that are divided among the keys, with at least one for each key.
+//! name, or to about 1,000 that are divided among the keys, with at least one for each key. The list ends after about 4 MiB.
 //!
 //! In facts, an operation is its invocation index, or `"initial"` for the state that `--initial` gives. The family is
 //! `unstated` for a check of your own, and `run` for crashes, recovery, placement and objectives.

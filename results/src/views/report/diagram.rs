@@ -85,6 +85,8 @@ pub(super) fn draw(subject: Subject<'_>) -> Option<Diagram> {
     match Shape::of(&subject.finding.facts, &subject.finding.anomaly, subject.details) {
         // These diagrams need more operations than an abridged history holds.
         Shape::Call(_) | Shape::Index(_) | Shape::Stream(_) if subject.contents.abridged.is_some() => None,
+        // These look up the finding's values in the history, which has no excerpts.
+        Shape::Stream(_) | Shape::Transactions(_) if subject.finding.abridged => None,
         Shape::Value(_) if !subject.contents.has_all_of(&subject.finding.anomaly) => None,
         Shape::Requests => api::draw(subject),
         Shape::Call(facts) => pagination::of_call(subject, facts),

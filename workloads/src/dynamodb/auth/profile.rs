@@ -4,6 +4,8 @@ use std::collections::BTreeMap;
 use std::io;
 use std::path::{Path, PathBuf};
 
+use crate::dynamodb::settings_file::read_settings;
+
 /// The two shared files, and the name of the profile to read from them.
 #[derive(Debug, Clone)]
 pub(crate) struct ProfileFiles {
@@ -140,7 +142,7 @@ fn endpoint_config(profile: &Profile, services: Option<&BTreeMap<String, String>
 
 /// A file that does not exist is empty.
 fn text_of(path: &Path) -> Result<String, (PathBuf, io::Error)> {
-    match std::fs::read(path) {
+    match read_settings(path) {
         Ok(bytes) => Ok(encoding_rs::UTF_8.decode(&bytes).0.into_owned()),
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(String::new()),
         Err(error) => Err((path.to_owned(), error)),

@@ -21,6 +21,7 @@ use rustls::{
 use rustls_platform_verifier::Verifier;
 
 use crate::dynamodb::error::ClientError;
+use crate::dynamodb::settings_file::read_settings;
 
 /// What the clients of a run need for https. Without an https endpoint it trusts nothing and reads nothing.
 #[derive(Debug, Clone)]
@@ -63,8 +64,9 @@ impl Tls {
 /// The certificates of a PEM file; at least one.
 pub(crate) fn read_roots(path: &Path) -> Result<Vec<CertificateDer<'static>>, ClientError> {
     let wrong = |reason: String| ClientError::CaCert { path: path.to_owned(), reason };
-    let roots = CertificateDer::pem_file_iter(path)
-        .and_then(Iterator::collect::<Result<Vec<_>, _>>)
+    let pem = read_settings(path).map_err(|e| wrong(e.to_string()))?;
+    let roots = CertificateDer::pem_slice_iter(&pem)
+        .collect::<Result<Vec<_>, _>>()
         .map_err(|e| wrong(e.to_string()))?;
     if roots.is_empty() {
         return Err(wrong("it contains no certificate".to_owned()));

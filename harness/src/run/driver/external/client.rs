@@ -13,10 +13,12 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use growler_checker::dynamodb::error_class::ClientFailure;
+use growler_checker::history::Room;
 use growler_results::text::redaction::known::masked_output;
 use growler_workloads::descriptor::Descriptor;
 use growler_workloads::external::protocol::{self, Call, NotReady, Reply};
 use parking_lot::Mutex;
+use serde_json::Value;
 use tokio::time::Instant;
 
 use super::linked::LinkedConnection;
@@ -29,6 +31,8 @@ use crate::spec::UserClient;
 const BACK_OFF: (Duration, Duration) = (Duration::from_millis(100), Duration::from_secs(2));
 /// The most characters of an invalid line that a message quotes.
 const QUOTED: usize = 120;
+/// The least text of an operation's two events, without their values.
+const OPERATION_BYTES: usize = 140;
 
 /// A kind of failure of the client itself, which leaves a call without a usable reply.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -88,6 +92,8 @@ pub(super) struct Launcher {
     /// How often each trouble occurred, with its first report.
     pub(super) troubles: Mutex<BTreeMap<Trouble, (u64, String)>>,
     pub(super) sessions: Sessions,
+    /// Counts the lists and objects in the results so far, as a reader of the history will.
+    pub(super) room: Mutex<Room>,
 }
 
 impl Launcher {
@@ -285,6 +291,15 @@ impl Client {
     /// protocol violation and its description.
     fn accept(&mut self, call: &Call, line: &[u8]) -> Result<Reply, (Breach, String)> {
         let reply = call.reply(self.last_id, line).map_err(|why| self.reject(call, line, &why))?;
+        if let Reply::Ok(Some(value @ (Value::Array(_) | Value::Object(_)))) = &reply
+            && !self.launcher.room.lock().admits(value, OPERATION_BYTES)
+        {
+            return Err(self.reject(
+                call,
+                line,
+                "too many values for its length: the history could not be read",
+            ));
+        }
 
         // Only operations belong to a session.
         if !matches!(call.function(), "set-up" | "tear-down") {

@@ -1,5 +1,5 @@
-//! Decides whether a finding in a *growing* history, one that is still being recorded, may end up with a name that the user
-//! allows. If so, it must not stop the run early. An *open* write is one that has not completed yet.
+//! Decides whether an early finding may end up with a name that the user allows. If so, it must neither stop a run whose
+//! history is still being recorded, nor bound the naming of further findings. An *open* write is one that has not completed yet.
 //!
 //! A finding is named after its cause, and later operations may show another one: a lost write reappears, or an open write
 //! fails. But they cannot undo what the responses so far rule out. So each cause has a [`Grade`], and a finding may get any
@@ -96,15 +96,14 @@ impl Allowed {
         self.highest_grade
     }
 
-    /// Whether a finding is allowed, or may be once the history is complete.
-    pub(super) fn may_accept(&self, finding: &Finding) -> bool {
+    /// Whether a finding of `check` is allowed, or may be once the history and the evaluation are complete.
+    pub(super) fn may_accept(&self, check: &str, finding: &Finding) -> bool {
         let is_named = |allowed: &String| {
             finding.names().any(|name| admits(allowed, name))
                 || finding.also_fits.iter().any(|name| admits(allowed, name))
                 || admits(finding.name(), allowed)
         };
-        let may_be_renamed =
-            names_causes(&finding.check) && self.highest_grade >= Some(lowest_grade(finding));
+        let may_be_renamed = names_causes(check) && self.highest_grade >= Some(lowest_grade(check, finding));
         self.names.iter().any(is_named) || may_be_renamed
     }
 }
@@ -127,12 +126,12 @@ fn grade_of_cause(name: &str) -> Option<Grade> {
     }
 }
 
-/// The lowest grade of the causes that may turn out to explain a finding.
-fn lowest_grade(finding: &Finding) -> Grade {
+/// The lowest grade of the causes that may turn out to explain a finding of `check`.
+fn lowest_grade(check: &str, finding: &Finding) -> Grade {
     let name = finding.name();
     let may_miss_write =
         is_among(&[NONLINEARIZABLE, GLOBAL_TABLE_VIOLATED], name) && !is_among(&OF_WRITES, name);
-    if finding.check == ORIGINS {
+    if check == ORIGINS {
         Grade::Origin
     } else if is_among(&[PHANTOM_VALUE, FUTURE_READ], name) {
         // Among transactions, it becomes a cycle once the value is written.
