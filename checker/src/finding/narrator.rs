@@ -9,7 +9,7 @@ use super::action::Action;
 use super::op::Op;
 use super::phrase::{Phrase, Quoting};
 use crate::finding::wording::{self, clipped, shown};
-use crate::history::{Operation, Outcome, TRANSACTION};
+use crate::history::{Key, Operation, Outcome, TRANSACTION};
 
 const INITIAL: &str = "the initial state";
 
@@ -38,6 +38,12 @@ impl<'a, 'h> Narrator<'a, 'h> {
     pub(crate) fn find(&self, op: Op) -> Option<&'a Operation<'h>> {
         let at = self.operations.binary_search_by_key(&op.index()?, |operation| operation.index).ok()?;
         Some(&self.operations[at])
+    }
+
+    /// The write of `key` that a watch carried over from an earlier window. Such writes begin the history.
+    pub(crate) fn carried_write(&self, key: Option<&Key>) -> Option<Op> {
+        let mut carried = self.operations.iter().take_while(|operation| operation.carried().is_some());
+        carried.find(|write| write.key() == key).map(Op::from)
     }
 
     pub(crate) fn outcome(&self, op: Op) -> Option<Outcome> {

@@ -3,7 +3,7 @@
 use crate::oracle::history::operations;
 use crate::oracle::orders::fault_of_certificate;
 use crate::support::{Anomalies, CheckEvents};
-use growler_checker::history::{Consistency, Event, History, HistoryBuilder, Number};
+use growler_checker::history::{CarriedWrite, Consistency, Event, History, HistoryBuilder, Number};
 use growler_checker::linearizability::Linearizable;
 use growler_checker::verdict::{Anomaly, Budget, Report, Validity};
 use serde_json::json;
@@ -108,6 +108,20 @@ fn stale_read_names_only_who_makes_the_point() {
     assert!(found.explanation.contains("process 5 read 1115"), "{}", found.explanation);
     assert!(!found.explanation.contains("1114"), "who read 1114 proves nothing: {}", found.explanation);
     assert!(!found.context.contains(&3), "{found:?}");
+}
+
+#[test]
+fn lost_write_of_an_earlier_window_has_its_time_whether_or_not_this_window_read_it() {
+    let carried = |event: &mut Event| {
+        let write = CarriedWrite { window: 2, acknowledged: "noon".to_owned(), age_ns: 1 };
+        event.extra_mut().carried = Some(Box::new(write));
+    };
+    let written = || new().on("k").invoke(0, "write", 1).edit(carried).ok(0, 1).edit(carried);
+    for history in [written(), written().read(1, 1)] {
+        let Anomaly { explanation, .. } = anomaly(history.read(1, ()).read(2, ()));
+        assert!(explanation.starts_with("Window 2 wrote 1 (acknowledged at noon). "), "{explanation}");
+        assert_eq!(explanation.matches("noon").count(), 1, "{explanation}");
+    }
 }
 
 #[test]

@@ -96,12 +96,15 @@ fn a_write_that_vanishes_in_a_later_window_is_reported_and_old_keys_go() {
     let anomaly = &results["checks"]["linearizable"]["anomalies"][0];
     assert!(anomaly["key"].as_str().unwrap().starts_with("carried-"), "{results:#}");
     let history = std::fs::read_to_string(folder.join("history.jsonl")).unwrap();
-    let mut events = history.lines().map(|line| serde_json::from_str::<Value>(line).unwrap());
-    let carried = events.find(|event| event["key"] == anomaly["key"]).unwrap()["carried"].take();
+    let events = history.lines().map(|line| serde_json::from_str::<Value>(line).unwrap());
+    let mut events = events.filter(|event| event["key"] == anomaly["key"]);
+    let carried = events.next().unwrap()["carried"].take();
     let time = carried["acknowledged"].as_str().unwrap();
     assert_was_acknowledged(&all[carried["window"].as_u64().unwrap() as usize - 1].0, &anomaly["key"], time);
     let report = std::fs::read_to_string(folder.join("index.html")).unwrap();
-    assert!(report.contains(&format!(" earlier, in window {}", carried["window"])), "{carried}");
+    // If this window read the value before it vanished, the picture may show that read instead of the write.
+    let was_read = events.any(|event| event["f"] == "read" && !event["value"].is_null());
+    assert!(was_read || report.contains(&format!(" earlier, in window {}", carried["window"])), "{carried}");
     let page = page(out.path());
     for text in [anomaly["explanation"].as_str().unwrap(), &report, &page] {
         assert!(text.contains(&format!("acknowledged at {time}")), "{time}: {text}");

@@ -112,7 +112,12 @@ facts! {
 impl RegisterFacts {
     pub(super) fn explain(&self, text: &Narrator<'_, '_>, anomaly: &Anomaly) -> String {
         let account = Account { text, proof: &anomaly.ops, mentioned: RefCell::default() };
-        let sentence = capitalised(&account.sentence(self));
+        let mut sentence = capitalised(&account.sentence(self));
+        // A read of this window may prove the finding alone, but an operator also needs the age of the write.
+        let carried = text.carried_write(anomaly.key.as_ref());
+        if let Some(write) = carried.filter(|write| !account.mentioned.borrow().contains(write)) {
+            sentence = format!("{}. {sentence}", capitalised(&account.clause(write)));
+        }
         match account.rest().as_slice() {
             [] => sentence,
             rest => format!("{sentence} The counterexample also relies on this: {}.", listed(rest)),
