@@ -345,6 +345,7 @@ impl Plan {
                         history,
                         self.setting(history),
                         self.load_end_ns,
+                        has_failed,
                         report,
                         &mut examine,
                     );

@@ -44,11 +44,12 @@ struct Ending<'a, 'h> {
 
 /// Renames the findings about settled final reads to a divergence or a loss. Also adds the findings about final reads
 /// that other stale reads had hidden, for which `examine` repeats the check. `load_end_ns` is when the last write ended; if
-/// `None`, it is computed from `history`.
+/// `None`, it is computed from `history`. `has_failed` says that one of the findings fails the run.
 pub(super) fn name_wrong_final_reads<'h>(
     history: &History<'h>,
     setting: Setting<'_, 'h>,
     load_end_ns: Option<u64>,
+    has_failed: bool,
     report: &mut Report,
     examine: Examine<'_>,
 ) {
@@ -59,7 +60,8 @@ pub(super) fn name_wrong_final_reads<'h>(
     }
 
     // Find all wrong final reads before renaming, so that none is cited as evidence that a write survived.
-    let again = ending.without_stale_reads(&report.findings, examine);
+    let is_needless = has_failed && ending.finals.agree() && has_loss_wherever_stale(&report.findings);
+    let again = if is_needless { None } else { ending.without_stale_reads(&report.findings, examine) };
     for finding in report.findings.iter().chain(again.iter().flat_map(|again| &again.findings)) {
         if let [Some(read), missed] = culprit(finding, setting) {
             ending.finals.blame(&read, missed.as_ref());
@@ -95,6 +97,13 @@ fn compared_model(setting: Setting<'_, '_>) -> Option<&'static Descriptor> {
 fn explains(known: &Finding, of_final_read: &Finding) -> bool {
     let is_alike = (known.name() == DIVERGED) == (of_final_read.name() == DIVERGED);
     known.anomaly.key == of_final_read.anomaly.key && is_lasting(known.name()) && is_alike
+}
+
+/// Whether each key with a stale read also has a permanent anomaly, which [`explains`] any loss that those reads may hide.
+fn has_loss_wherever_stale(findings: &[Finding]) -> bool {
+    let losses = findings.iter().filter(|known| is_lasting(known.name()) && known.name() != DIVERGED);
+    let keys = FxHashSet::from_iter(losses.map(|loss| &loss.anomaly.key));
+    findings.iter().filter(|finding| is_lag(finding)).all(|stale| keys.contains(&stale.anomaly.key))
 }
 
 /// Whether the final read `other` shows the write that a finding calls lost, so that the replicas have diverged

@@ -81,9 +81,13 @@ impl<'h> FinalReads<'h> {
     /// Whether each object's final reads agree, and are numerous enough for the checks to treat that state as
     /// permanent.
     pub(super) fn are_unanimous(&self) -> bool {
-        self.by_object.iter().all(|(object, reads)| {
-            reads.len() >= Persistence::RESPONSES && self.disagreeing(object, &reads[0]).is_none()
-        })
+        self.by_object.values().all(|reads| reads.len() >= Persistence::RESPONSES) && self.agree()
+    }
+
+    /// Whether each object's final reads agree, however few they are.
+    pub(super) fn agree(&self) -> bool {
+        let mut firsts = self.by_object.iter().filter_map(|(object, reads)| Some((object, reads.first()?)));
+        firsts.all(|(object, first)| self.disagreeing(object, first).is_none())
     }
 
     /// The objects that `read` shares with the operation that it `missed`, or all of its objects if that is not given.
