@@ -177,7 +177,7 @@ impl Judgement<'_> {
             } else if covered.installed == 0 {
                 gaps.push(format!("the fault {fault} was requested but never took effect"));
             } else if covered.invoked == 0 {
-                gaps.push(format!("no operation was invoked while the fault {fault} was active"));
+                gaps.push(format!("no operation was in progress while the fault {fault} was active"));
             }
         }
         gaps.extend(run.test.disruptions.as_ref().and_then(Disruptions::shortfall));

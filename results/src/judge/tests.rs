@@ -271,7 +271,7 @@ fn each_gap_makes_a_run_vacuous() {
         ),
         (
             &|c| c.faults = [("kill".to_owned(), kill(1, 0, 0))].into(),
-            "no operation was invoked while the fault kill was active",
+            "no operation was in progress while the fault kill was active",
         ),
         (
             &|c| c.refused = refused(5),

@@ -9,6 +9,7 @@ use growler_checker::collections::collect_tree::CollectTree;
 use growler_checker::history::{Event, EventType, Process};
 use growler_checker::sensitivity::Sensitivity;
 use growler_plan::{FaultEntry, FaultOutcome, Plan};
+use rustc_hash::FxHashMap;
 use serde::{Deserialize, Serialize};
 
 use super::{Ending, Exposure, Refused};
@@ -49,7 +50,7 @@ pub struct Coverage {
 pub struct FaultCoverage {
     /// The number of faults of this kind that were confirmed to take effect.
     pub installed: u64,
-    /// The number of operations that were invoked while one of those faults was active.
+    /// The number of operations that were in progress while one of those faults was active.
     pub invoked: u64,
     /// The number of planned faults of this kind that the run ended before reaching.
     pub unreached: u64,
@@ -148,7 +149,7 @@ impl Coverage {
 fn fault_coverage(events: &[Event], plan: &Plan, kind: &str) -> FaultCoverage {
     FaultCoverage {
         installed: installed(plan, kind).filter_map(|f| f.window(u64::MAX)).count() as u64,
-        invoked: invoked_during(events, plan, kind, None),
+        invoked: operations_during(events, plan, kind, None),
         unreached: plan.faults.iter().filter(|f| f.fault == kind && f.is_unreached()).count() as u64,
     }
 }
@@ -157,12 +158,15 @@ fn installed<'p>(plan: &'p Plan, kind: &str) -> impl Iterator<Item = &'p FaultEn
     plan.faults.iter().filter(move |f| f.fault == kind && f.outcome == Some(FaultOutcome::Installed))
 }
 
-/// Counts the invocations in `events` that happened while a fault of this kind was in effect. If `events` is a chunk of a long
-/// history, `earlier_ns` is the time of the last invocation in the earlier chunks.
-pub(super) fn invoked_during(events: &[Event], plan: &Plan, kind: &str, earlier_ns: Option<u64>) -> u64 {
-    let invocations = events.iter().filter(|e| e.kind == EventType::Invoke && e.process != Process::Nemesis);
-    let times = invocations.map(|e| e.time);
-    let Some((first, last)) = times.clone().min().zip(times.clone().max()) else { return 0 };
+/// Counts the operations in `events` that were in progress while a fault of this kind was in effect: a pause may hold the
+/// requests of all clients, so that none is invoked. If `events` is a chunk of a long history, `earlier_ns` is the time of the
+/// last invocation in the earlier chunks.
+pub(super) fn operations_during(events: &[Event], plan: &Plan, kind: &str, earlier_ns: Option<u64>) -> u64 {
+    let of_clients = events.iter().filter(|e| e.process != Process::Nemesis);
+    let times = of_clients.clone().filter(|e| e.kind == EventType::Invoke).map(|e| e.time);
+    let Some((first, last)) = times.clone().min().zip(of_clients.clone().map(|e| e.time).max()) else {
+        return 0;
+    };
 
     let window = |fault: &FaultEntry| {
         let active = fault.window(u64::MAX).filter(|&(from, _)| from <= last)?;
@@ -170,7 +174,19 @@ pub(super) fn invoked_during(events: &[Event], plan: &Plan, kind: &str, earlier_
         if earlier_ns >= Some(active.0) { Some(active) } else { fault.tested_window(times.clone()) }
     };
     let windows: Vec<_> = installed(plan, kind).filter_map(window).filter(|&(_, to)| to >= first).collect();
-    times.filter(|time| windows.iter().any(|&(from, to)| (from..=to).contains(time))).count() as u64
+    let overlaps = |start: u64, end: u64| windows.iter().any(|&(from, to)| start <= to && end >= from);
+
+    let mut open = FxHashMap::default();
+    let mut count = 0;
+    for event in of_clients {
+        if event.kind == EventType::Invoke {
+            open.insert(&event.process, event.time);
+        } else if let Some(start) = open.remove(&event.process) {
+            count += u64::from(overlaps(start, event.time));
+        }
+    }
+    // Nothing shows how long the others lasted.
+    count + open.into_values().filter(|&start| overlaps(start, start)).count() as u64
 }
 
 #[cfg(test)]
@@ -206,6 +222,16 @@ mod tests {
         assert!(coverage.faults.iter().map(|(k, c)| (k.as_str(), *c)).eq(expected));
         assert_eq!(coverage.min_ok, 500);
         assert_eq!(coverage.never_ok, ["write"]);
+    }
+
+    #[test]
+    fn an_operation_counts_if_it_overlaps_the_fault() {
+        let pause = json!({"fault": "pause", "actual": [100, 200], "outcome": "installed"});
+        let plan: Plan = serde_json::from_value(json!({"faults": [pause]})).unwrap();
+        for (start, end, count) in [(10, 90, 0), (90, 150, 1), (90, 210, 1), (150, 210, 1), (210, 220, 0)] {
+            let events = [event(EventType::Invoke, "read", start), event(EventType::Ok, "read", end)];
+            assert_eq!(operations_during(&events, &plan, "pause", None), count, "{start} to {end}");
+        }
     }
 
     #[test]

@@ -6,7 +6,7 @@ use growler_checker::verdict::Dropped;
 use growler_plan::Plan;
 
 use super::contention::{Exposure, ExposureSum};
-use super::coverage::{Coverage, invoked_during};
+use super::coverage::{Coverage, operations_during};
 use super::final_reads::Ending;
 use super::outcomes::Outcomes;
 use crate::history::expected_rejections::ExpectedRejections;
@@ -57,7 +57,7 @@ impl LoadCoverage {
             let is_ok = |event: &&Event| event.kind == EventType::Ok && event.session().is_some();
             coverage.never_ok.retain(|f| !events.iter().filter(is_ok).any(|event| event.f == *f));
             for (kind, covered) in &mut coverage.faults {
-                covered.invoked += invoked_during(events, &self.plan, kind, earlier_ns);
+                covered.invoked += operations_during(events, &self.plan, kind, earlier_ns);
             }
             earlier_ns = earlier_ns.max(operations.last().map(Operation::start_ns));
             self.expected.others(events, operations).for_each(|rest| outcomes.add(rest, self.is_refusal));

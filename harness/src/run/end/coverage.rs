@@ -1,6 +1,6 @@
 //! Measures what a run exercised, and attaches the minimums that it must reach in order not to be vacuous.
 //!
-//! A kind of fault is not covered if it never took effect, or if no operation was invoked while it was active. A fault
+//! A kind of fault is not covered if it never took effect, or if no operation was in progress while it was active. A fault
 //! that restarts a node or changes the cluster's shape has a lasting effect, so an operation after it is enough.
 //!
 //! *Contention* is the writes that overlap another write of their key.
