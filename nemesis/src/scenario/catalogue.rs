@@ -410,6 +410,12 @@ impl BuiltInScenario {
         self.example(settings) != self.scenario(settings, 1, true, &settings.request.nodes)
     }
 
+    /// Whether it is cheap enough to run once before the pairs. Without a single leader, the scenarios that depose one find
+    /// little, so only the cheapest are.
+    pub(super) fn is_in_first_round(&self, topology: Option<Topology>, settings: &ScenarioSettings) -> bool {
+        self.demand(topology, settings).cost <= if may_have_one_leader(topology) { 2 } else { 1 }
+    }
+
     pub(super) fn demand(&self, topology: Option<Topology>, settings: &ScenarioSettings) -> Demand {
         let is_brief = settings.is_brief;
         let has_leader = may_have_one_leader(topology);

@@ -17,6 +17,7 @@
 //! keep their order. Among the sites of one activity, the kinds of call take turns.
 
 use std::cmp::Reverse;
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use rand::RngExt;
@@ -31,7 +32,6 @@ use crate::fault::registry::DEFAULT_FAULTS;
 use crate::scenario::activity::Activity;
 use crate::scenario::catalogue::POWER_LOSS;
 use crate::scenario::combination::Pair;
-use crate::scenario::topology::may_have_one_leader;
 
 /// Pairs get no share of a run that is shorter than this, whose time the disk sites need.
 const PAIRS_AFTER: Duration = Duration::from_secs(30);
@@ -112,13 +112,11 @@ impl Goals {
     }
 
     fn choose_from_first_round(&self, situation: &Situation<'_>, rng: &mut ChaCha8Rng) -> Option<usize> {
-        // Without a single leader, the scenarios that depose one find little, and would keep the pairs waiting.
-        let cheap = if may_have_one_leader(situation.topology) { 2 } else { 1 };
+        let Situation { topology, settings, .. } = *situation;
         let is_waiting = |goal: &Goal| {
-            matches!(goal.aim, Aim::BuiltIn(_))
+            matches!(goal.aim, Aim::BuiltIn(built_in) if built_in.is_in_first_round(topology, settings))
                 && goal.tries == 0
                 && goal.is_open(situation)
-                && goal.aim.demand(situation).cost <= cheap
         };
         self.best(is_waiting, situation, rng)
     }
@@ -187,11 +185,14 @@ impl Goals {
             Aim::Site(site, during) if *during == activity => Some(site.call),
             _ => None,
         };
+        let mut turns = BTreeMap::<_, u32>::new();
+        for (call, goal) in self.all.iter().filter_map(|goal| Some((call_of(goal)?, goal))) {
+            *turns.entry(call).or_default() += goal.tries;
+        }
+
         let in_turn = |(rank, index): (Rank, usize)| {
             let call = call_of(&self.all[index]).filter(|_| rank.tries <= tries)?;
-            let alike = self.all.iter().filter(|goal| call_of(goal) == Some(call));
-            let turns: u32 = alike.map(|goal| goal.tries).sum();
-            Some((Rank { cost: rank.cost.saturating_mul(turns + 1), ..rank }, index))
+            Some((Rank { cost: rank.cost.saturating_mul(turns[&call] + 1), ..rank }, index))
         };
         ranked.into_iter().filter_map(in_turn).collect()
     }
