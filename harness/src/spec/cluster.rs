@@ -37,7 +37,6 @@ use serde::{Deserialize, Deserializer};
 use toml::Spanned;
 
 use super::hint::FileKind;
-use super::sizes::check_nodes;
 use super::{Endpoints, toml_file};
 use crate::mechanism::Mechanism;
 use agent::AgentKeys;
@@ -340,10 +339,7 @@ impl ClusterFile {
         written: Written,
         vars: &[(String, String)],
     ) -> anyhow::Result<Self> {
-        if written.nodes.is_empty() {
-            bail!("{}: no [nodes.NAME] section: a cluster needs at least one node", text.name);
-        }
-        check_nodes(written.nodes.len()).with_context(|| text.name.clone())?;
+        written.check_size(&text)?;
         let vars = written.vars.clone().with(vars).with_context(|| text.name.clone())?;
         let document: serde_json::Value = toml::from_str(text.text).unwrap_or_default();
         vars.register_secrets(&document);

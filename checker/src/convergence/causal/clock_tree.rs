@@ -95,7 +95,7 @@ impl Clocks {
         match &mut content {
             Content::Leaf(counters) => counters[slot(entry, height)] = counter,
             Content::Branch(children) => {
-                self.set(&mut children[slot(entry, height)], height - 1, entry, counter)
+                self.set(&mut children[slot(entry, height)], height - 1, entry, counter);
             }
         }
         *clock = self.with(content);

@@ -298,7 +298,7 @@ impl Search<'_> {
         let (mut counts, recent) = (Vec::new(), &state.position.recent);
         let mut trial = self.copy(state)?;
         self.place_reads(&mut trial, ABSENT, 0, |ret| {
-            counts.push(recent.partition_point(|&call| call < ret))
+            counts.push(recent.partition_point(|&call| call < ret));
         })?;
         counts.sort_unstable();
         counts.dedup();

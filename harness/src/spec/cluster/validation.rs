@@ -12,6 +12,7 @@ use growler_results::text::values::is_name_character;
 use super::agent::have_agents;
 use super::{Lifecycle, Maintenance, NetworkKind, Node, Ports, Text, Variables, Written, are_processes};
 use crate::mechanism::Mechanism;
+use crate::spec::sizes::check_nodes;
 
 impl Written {
     /// Validates the nodes, and returns them by name with the defaults of `[node]` applied. `text` is the file's source, for
@@ -39,6 +40,13 @@ impl Written {
             nodes.insert(name.clone(), node.checked(text, &at, &variables)?);
         }
         Ok(nodes)
+    }
+
+    pub(super) fn check_size(&self, text: &Text<'_>) -> anyhow::Result<()> {
+        if self.nodes.is_empty() {
+            bail!("{}: no [nodes.NAME] section: a cluster needs at least one node", text.name);
+        }
+        check_nodes(self.nodes.len()).with_context(|| text.name.clone())
     }
 
     /// Rejects a `tear-down` without `exists`. Data can outlive its nodes, so growler cannot tell by itself whether that command
