@@ -371,7 +371,7 @@ impl<'h> Searches<'_, 'h> {
 
         // This search has its own budget, because without its result a store that only lags would be reported as losing
         // writes.
-        if !simplest.only_lags() && limit.is_none() {
+        if !simplest.only_lags() {
             let mut own = Budget { steps: RECHECK_STEPS.0, ..*budget };
             let absence = lag::lasting_absence(problem, self.attempts, &mut own);
             // If a single fault explains every read, none is known to lag.

@@ -54,8 +54,9 @@ pub(super) fn lagging_reads(
     Some(place_reads(problem, transfer_order?))
 }
 
-/// Whether a brief search shows that lag does not explain the reads that complete by the position `until`. It then explains no
-/// longer history either. False if the initial balances are unknown, since later reads may be the better guide to them.
+/// Whether a brief search ends, with steps to spare, without explaining by lag the reads that complete by the position `until`.
+/// A search of the whole history would then fail too. False if the initial balances are unknown, since later reads may be the
+/// better guide to them.
 pub(super) fn is_beyond_lag(problem: &Problem<'_>, until: usize, budget: &mut Budget) -> bool {
     let Some(origin) = known_origin(problem) else { return false };
     let mut early = problem.clone();
@@ -66,7 +67,7 @@ pub(super) fn is_beyond_lag(problem: &Problem<'_>, until: usize, budget: &mut Bu
     budget.steps -= share.steps;
     let order = search_with_lag(&early, Some(origin), None, &mut share);
     budget.steps += share.steps;
-    order.is_none()
+    order.is_none() && share.steps > 0
 }
 
 /// Describes an acknowledged transfer that the last reads of the history miss. `None` unless lag explains every read
