@@ -395,6 +395,17 @@ fn one_instance_makes_an_anomaly_new() {
 }
 
 #[test]
+fn a_check_that_was_cut_short_may_have_missed_an_anomaly() {
+    let cut_short = || vec![with(violated("stale-read"), "also", json!(["unknown"]))];
+    assert_eq!(one_row(cut_short(), cut_short())["verdict"], "vacuous");
+    let new = one_row(cut_short(), vec![violated("lost-write")]);
+    assert_eq!(
+        new["reasons"],
+        json!(["row: new anomaly lost-write, unless the incomplete check of A missed it"])
+    );
+}
+
+#[test]
 fn a_known_miss_hides_no_newly_missed_objective() {
     let missed = |objectives: &[&str]| {
         let miss = |text: &&str| json!({"objective": text, "status": "missed", "explanation": ""});

@@ -9,13 +9,13 @@
 use serde_json::Value;
 
 use super::general::{Answer, END, Exhausted};
+use super::naming_share::{CUT_SHORT, NamingShare};
 use super::register::object::{Action, Entry, Object};
 use crate::anomaly::{NONLINEARIZABLE, STALE_READ};
 use crate::finding::facts::object::ObjectFacts;
 use crate::finding::wording::named;
 use crate::finding::{Finding, Op};
 use crate::history::{Key, Moment};
-use crate::verdict::naming_share::NamingShare;
 use crate::verdict::stats::Stat;
 use crate::verdict::{Dropped, Facet, Facets, Reach, Report, Validity};
 
@@ -165,8 +165,10 @@ fn merge_all(objects: &[&dyn CheckedObject], reports: Vec<ObjectReport>) -> Repo
             result.reach.extend(reach(*object, &report));
             result.findings.extend(report.findings);
         }
-        if let Some(reason) = report.naming.reason() {
-            result.unknown.push(format!("{}: {reason}", named(object.key())));
+        // The bound also limits each search.
+        let is_out_of_steps = matches!(report.rest, Answer::Unknown { why: Exhausted::Steps, .. });
+        if report.naming.is_cut_short() || (report.naming.is_bounded() && is_out_of_steps) {
+            result.unknown.push(format!("{}: {CUT_SHORT}", named(object.key())));
         } else if let Answer::Unknown { from, to, why } = report.rest {
             result.valid = result.valid.max(Validity::Unknown);
             result.unknown.push(undecided(*object, from, to, why));

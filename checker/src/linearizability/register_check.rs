@@ -148,7 +148,7 @@ fn judge(
         left: Observed::of(&left),
         unchecked,
     };
-    let has_more_than_lag = progress.budget.naming.reason().is_none()
+    let has_more_than_lag = !progress.budget.naming.is_cut_short()
         && are_stale_reads(&findings)
         && progress.refutes_lag(object, engine);
     let CheckProgress { same_until, budget: ObjectBudget { steps, certificate_steps, naming, .. }, .. } =

@@ -105,7 +105,13 @@ fn regressions(comparison: &Comparison, pairs: &[Pair<'_>]) -> Vec<String> {
     let mut reasons: Vec<String> = broken.map(|change| format!("guarantee {}", change.describe())).collect();
     for (row, pair) in comparison.rows.iter().zip(pairs).filter(|(row, _)| row.workloads.is_none()) {
         let new = row.anomalies.iter().filter(|found| found.status == AnomalyStatus::New && !found.allowed);
-        let mut found: Vec<String> = new.map(|anomaly| format!("new anomaly {}", anomaly.name)).collect();
+        let doubt = if pair.0.is_some_and(Row::may_hide_anomalies) {
+            ", unless the incomplete check of A missed it"
+        } else {
+            ""
+        };
+        let mut found: Vec<String> =
+            new.map(|anomaly| format!("new anomaly {}{doubt}", anomaly.name)).collect();
         let missed = anomalies::newly_missed(pair.0, pair.1);
         found.extend(missed.iter().map(|objective| format!("newly missed objective {objective}")));
         let violates =
@@ -173,6 +179,9 @@ fn gaps(comparison: &Comparison, pairs: &[Pair<'_>]) -> Vec<String> {
             format!("many requests failed without a fault in {failing} of {} runs of B", b.runs.len())
         } else if a.is_some_and(Row::is_conclusive) && !b.is_conclusive() {
             format!("no run of B was checked conclusively{}", exclusion(&[*pair]))
+        } else if b.may_hide_anomalies() {
+            "B was not checked to its end, so it may have further anomalies; run it with --allow for the known ones"
+                .to_owned()
         } else if is_uncompared && row.figures.iter().any(|figure| figure.a.is_some()) {
             format!("none of A's figures could be compared{}", exclusion(&[*pair]))
         } else {

@@ -45,8 +45,9 @@ pub(super) fn check<'h>(
                 findings.add(reversal.finding(key));
             }
             _ => {
-                return findings
-                    .undecided(format!("key {key}: the search for an order of its writes ran out of steps"));
+                return findings.undecided(format!(
+                    "key {key}: the search for an order of its writes ran out of steps or memory"
+                ));
             }
         }
     }

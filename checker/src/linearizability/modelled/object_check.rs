@@ -225,7 +225,7 @@ impl<V: Vocabulary> ObjectCheck<'_, V> {
 
         // Search what remains for violations that no scan found.
         let left = rest.object(self.check);
-        if unproved.len() < causes.len() && self.budget.naming.reason().is_none() {
+        if unproved.len() < causes.len() && !self.budget.naming.is_cut_short() {
             answer = self.solve(left);
             if !only_lags && matches!(answer, Answer::Not { .. }) && self.budget.admits_another() {
                 self.try_lag(left, answer);
@@ -234,7 +234,7 @@ impl<V: Vocabulary> ObjectCheck<'_, V> {
         answer = self.search_rest(left, answer, &origins);
 
         if !only_lags
-            && self.budget.naming.reason().is_none()
+            && !self.budget.naming.is_cut_short()
             && are_stale_reads(&self.listing.findings)
             && let Some(trial) = LagTrial::new(self.check, object)
         {

@@ -178,6 +178,11 @@ impl Row {
         self.runs.iter().any(|run| run.is_conclusive)
     }
 
+    /// Whether it has anomalies, and may have others that no check reached.
+    pub(super) fn may_hide_anomalies(&self) -> bool {
+        !self.is_conclusive() && self.runs.iter().any(|run| !run.anomalies.is_empty())
+    }
+
     /// The workloads of this row and of `other`, if they differ.
     pub(super) fn other_workload(&self, other: &Self) -> Option<[String; 2]> {
         let workload = |row: &Self| {

@@ -3,17 +3,21 @@
 //! Each finding costs a search and a proof, so naming all of them takes time proportional to their number times the length of the
 //! history. That is needed only while the run may still pass: an allowed or known finding must not hide the next. The first
 //! finding that [fails](Interim::fails) the run starts the bound, which is counted in steps. A check that stops for it says so
-//! ([`NamingShare::reason`]), and is then undecided for the rest, so that no later judgement can turn it into a pass.
+//! ([`CUT_SHORT`]), and is then undecided for the rest, so that no later judgement can turn it into a pass.
 
-use super::interim::Interim;
 use crate::finding::Finding;
+use crate::verdict::interim::Interim;
+
+/// The reason for a report's `unknown`.
+pub(super) const CUT_SHORT: &str =
+    "naming further findings was cut short, because one already fails the run; allow it to see the others";
 
 /// Further findings get this many steps, which is all that a short history needs, and one more for every `DIVISOR` steps that
 /// the check had taken by then.
 const FLOOR: u64 = 250_000;
 const DIVISOR: u64 = 4;
 
-/// The bound of one object, or of a check that does not divide its history. `steps` always means all steps taken so far.
+/// The bound of one object. `steps` always means all steps taken so far.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct NamingShare {
     /// The steps at which the share is used up. `None` until a finding fails the run.
@@ -40,10 +44,8 @@ impl NamingShare {
         !self.is_cut_short
     }
 
-    /// If naming was cut short, the reason for the report's `unknown`.
-    pub(crate) fn reason(&self) -> Option<&'static str> {
-        self.is_cut_short.then_some(
-            "naming further findings was cut short, because one already fails the run; allow it to see the others",
-        )
+    /// Whether a further finding was refused.
+    pub(crate) fn is_cut_short(&self) -> bool {
+        self.is_cut_short
     }
 }
