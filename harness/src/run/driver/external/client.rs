@@ -294,11 +294,8 @@ impl Client {
         if let Reply::Ok(Some(value @ (Value::Array(_) | Value::Object(_)))) = &reply
             && !self.launcher.room.lock().admits(value, OPERATION_BYTES)
         {
-            return Err(self.reject(
-                call,
-                line,
-                "too many values for its length: the history could not be read",
-            ));
+            let why = "too many values for its length: the history could not be read";
+            return Err((Breach::UnusableResult, format!("sent {} ({why})", self.quote(line))));
         }
 
         // Only operations belong to a session.
