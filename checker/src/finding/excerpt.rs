@@ -36,14 +36,14 @@ const DIFFERENCES_MAX: usize = 8;
 
 impl Finding {
     /// Replaces its long and deep values with excerpts, and shortens its long texts. Sets `abridged` if anything changes. `redact`
-    /// is applied to a value's JSON text before that is cut, because a part of a secret would not be recognized.
+    /// is applied to each text before that is cut, because a part of a secret would not be recognized.
     pub fn abridge(&mut self, redact: fn(String) -> String) {
         let text_of = |value: &Value| redact(as_given(&value.to_string()).into_owned());
-        let mut is_cut = clip(&mut self.anomaly.explanation, EXPLANATION_BYTES_MAX);
+        let mut is_cut = clip(&mut self.anomaly.explanation, EXPLANATION_BYTES_MAX, redact);
         let mut long = BTreeSet::new();
         self.walk_quoted(&mut |part| {
             if let Some(text) = part.downcast_mut::<String>() {
-                is_cut |= clip(text, VALUE_BYTES_MAX);
+                is_cut |= clip(text, VALUE_BYTES_MAX, redact);
             } else if let Some(list) =
                 part.downcast_mut::<Vec<Value>>().filter(|list| list.len() > LISTED_MAX)
             {
@@ -87,11 +87,8 @@ impl Finding {
         let ((_, one), (_, other)) =
             texts.iter().zip(texts.iter().skip(1)).find(|(one, other)| one.0 == other.0)?;
         let at = one.floor_char_boundary(shared_bytes(one, other));
-        let [one, other] = [one, other].map(|text| {
-            let end = text.ceil_char_boundary(at + MARGIN / 2);
-            format!("…{}{}", &text[at..end], if end < text.len() { "…" } else { "" })
-        });
-        Some(format!(" Two of these values begin alike, and differ after {at} bytes: {one} and {other}."))
+        // A quote from the middle of a value could be a part of a secret, which would not be recognized.
+        Some(format!(" Two of these values begin alike, and differ after {at} bytes."))
     }
 
     /// Visits every part that may come from the history.
@@ -132,10 +129,11 @@ pub fn is_deeper(value: &Value, levels: usize) -> bool {
     }
 }
 
-/// Cuts a text of more than `bytes` to that length, with a final `…`. Returns whether it did.
-fn clip(text: &mut String, bytes: usize) -> bool {
+/// Redacts a text of more than `bytes`, and cuts it to that length, with a final `…`. Returns whether it did.
+fn clip(text: &mut String, bytes: usize, redact: fn(String) -> String) -> bool {
     let is_long = text.len() > bytes;
     if is_long {
+        *text = redact(std::mem::take(text));
         text.truncate(text.floor_char_boundary(bytes - '…'.len_utf8()));
         text.push('…');
     }
@@ -239,7 +237,7 @@ mod tests {
             finding.explain(&Narrator::new(history.operations()));
             finding.anomaly.explanation
         };
-        let sentence = " Two of these values begin alike, and differ after 101 bytes: …one\" and …two\".";
+        let sentence = " Two of these values begin alike, and differ after 101 bytes.";
         assert!(explanation(100).ends_with(sentence), "{}", explanation(100));
         assert!(!explanation(58).contains("begin alike"), "{}", explanation(58));
     }
