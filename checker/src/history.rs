@@ -34,7 +34,7 @@ pub(crate) use fields::steps::Packed;
 pub use fields::steps::{Scalar, StepPacker};
 pub use fields::timestamp::Timestamp;
 pub use fields::version::Version;
-pub use memory_limit::{Full, Room};
+pub use memory_limit::{ELEMENTS_OF_ONE, Full, Room};
 pub use moment::Moment;
 pub use operation::{
     CHECKPOINT, CONDITION_FAILED, FINAL, INDEX_READ, INDEX_STATUS, Operation, Outcome, POLL, REPLICA_READ,

@@ -178,13 +178,16 @@ fn write_result(text: &str) {
 /// Takes the outcome of a write to standard output, and reports the first failure. A reader that went away wants no more, so a
 /// closed pipe or socket is none.
 pub(crate) fn check_written(outcome: std::io::Result<()>) {
-    let is_failure =
-        |e: &std::io::Error| !matches!(e.kind(), ErrorKind::BrokenPipe | ErrorKind::ConnectionReset);
-    if let Some(e) = outcome.err().filter(is_failure)
+    if let Some(e) = outcome.err().filter(|e| !has_reader_left(e))
         && !RESULT_LOST.swap(true, Ordering::Relaxed)
     {
         warn(&format!("growler: cannot write to standard output: {e}"));
     }
+}
+
+/// Whether a write failed only because its reader has left, as `head` does.
+pub(crate) fn has_reader_left(error: &std::io::Error) -> bool {
+    matches!(error.kind(), ErrorKind::BrokenPipe | ErrorKind::ConnectionReset)
 }
 
 /// The verdict with which the process ends: a command's own, combined with `environment` if one of its results was lost.

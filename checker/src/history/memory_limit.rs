@@ -12,7 +12,7 @@ const ELEMENTS: u64 = 1 << 18;
 /// Bytes of input that allow one more element: `["w",1,2],` has four in ten bytes.
 const BYTES_PER_ELEMENT: u64 = 3;
 /// The limit on elements in one event.
-const ELEMENTS_OF_ONE: u64 = 1 << 20;
+pub const ELEMENTS_OF_ONE: u64 = 1 << 20;
 /// Objects allowed regardless of the input size.
 const OBJECTS: u64 = 1 << 15;
 /// Bytes of input that allow one more object.

@@ -61,7 +61,8 @@ impl PlanFile {
             };
             anyhow!(e).context(context)
         })?;
-        let written: Value = serde_json::from_str(text).unwrap_or_default();
+        // Only an object is parsed, since a list may be a whole history.
+        let written = serde_json::from_str(text).map(Value::Object).unwrap_or_default();
         let stored: StoredPlan = serde_json::from_str(text).with_context(|| {
             let unit = if written.is_object() && written["scenarios"].is_null() {
                 ", with times in whole nanoseconds"

@@ -102,7 +102,9 @@ fn a_result_that_cannot_be_written_is_an_environment_error_unless_its_reader_lef
         let complaints = said.matches("cannot write to standard output: No space left").count();
         assert_eq!((code, complaints), (when_full, 1), "{words}: {said}");
 
-        let (code, said) = outcome(directory.path(), words, std::io::pipe().unwrap().1);
+        let (reader, closed) = std::io::pipe().unwrap();
+        drop(reader);
+        let (code, said) = outcome(directory.path(), words, closed);
         assert!(code == when_closed && !said.contains("standard output"), "{words}: {code} {said}");
     }
 }

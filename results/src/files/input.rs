@@ -13,6 +13,10 @@ use crate::text::encoding::{decode_text, decoded};
 /// The size limit of a JSON file that growler writes and reads back, such as a run's results or its plan.
 const JSON_MIB_MAX: u64 = 128;
 
+/// The limits on the elements and the objects of a whole JSON file, which take 32 and up to 640 bytes in memory.
+const ELEMENTS_MAX: usize = 8_000_000;
+const OBJECTS_MAX: usize = 1_000_000;
+
 /// How much of a JSON file is tried before all of it is read.
 const HEAD_BYTES: u64 = 64 << 10;
 
@@ -60,8 +64,13 @@ pub fn read_json_text(path: &Path) -> io::Result<String> {
         }
     }
     let text = read_text(path, JSON_MIB_MAX)?;
-    check_room(text.as_bytes())
+    let (elements, objects) = count_values(text.as_bytes())
         .map_err(|_| invalid("it has too many values for its size, which could exhaust memory"))?;
+    if elements > ELEMENTS_MAX || objects > OBJECTS_MAX {
+        return Err(invalid(format!(
+            "it exceeds the limit of {ELEMENTS_MAX} elements or {OBJECTS_MAX} objects"
+        )));
+    }
     Ok(text)
 }
 
@@ -69,9 +78,10 @@ fn invalid(why: impl Into<Box<dyn std::error::Error + Send + Sync>>) -> io::Erro
     io::Error::new(ErrorKind::InvalidData, why)
 }
 
-/// Checks, without parsing `json`, that its objects and elements would stay within the memory limits. Text inside strings is
-/// not counted as objects or elements.
-fn check_room(json: &[u8]) -> Result<(), Full> {
+/// Counts the elements and the objects of `json` without parsing it, and fails if they are denser than a history's may be. Text
+/// inside strings does not count.
+fn count_values(json: &[u8]) -> Result<(usize, usize), Full> {
+    let (mut elements, mut objects) = (0, 0);
     let mut room = Room::default();
     room.read(json.len());
     let (mut quoted, mut escaped) = (false, false);
@@ -80,14 +90,14 @@ fn check_room(json: &[u8]) -> Result<(), Full> {
             _ if escaped => escaped = false,
             b'\\' => escaped = true,
             b'"' => quoted = !quoted,
-            b'{' if !quoted => room.object()?,
-            b',' if !quoted => room.element()?,
+            b'{' if !quoted => objects += room.object().map(|()| 1)?,
+            b',' if !quoted => elements += room.element().map(|()| 1)?,
             // The limit on the elements of one event applies to a line.
             b'\n' => room.read(0),
             _ => {}
         }
     }
-    Ok(())
+    Ok((elements, objects))
 }
 
 #[cfg(test)]
@@ -104,6 +114,14 @@ mod tests {
         for path in [file.path(), Path::new("/dev/zero")] {
             assert_eq!(read_text(path, 1).unwrap_err().to_string(), "it exceeds the limit of 1 MiB");
         }
+    }
+
+    #[test]
+    fn json_with_too_many_objects_is_rejected_although_it_is_sparse() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        std::fs::write(file.path(), format!("[{}0]", format!("{:48}\n", "{},").repeat(OBJECTS_MAX + 1)))
+            .unwrap();
+        assert!(read_json_text(file.path()).unwrap_err().to_string().contains("1000000 objects"));
     }
 
     #[test]

@@ -14,7 +14,7 @@ use growler_results::history::limits::Limits;
 use growler_results::verdict::Verdict;
 
 use crate::error::{Blame, CommandError};
-use crate::terminal::warn;
+use crate::terminal::{has_reader_left, warn};
 
 const DETAILS: &str =
     "A Perfetto trace has a track for each client of each node and, for a run, tracks for its findings, phases, \
@@ -159,7 +159,7 @@ type Export<'e> = &'e dyn Fn(&mut dyn Write) -> Result<Exported, ExportError>;
 fn to_standard_output(export: Export<'_>) -> Result<Exported, CommandError> {
     let mut out = BufWriter::new(io::stdout().lock());
     match export(&mut out) {
-        Err(ExportError::Io(e)) if e.kind() == io::ErrorKind::BrokenPipe => Ok(Exported::default()),
+        Err(ExportError::Io(e)) if has_reader_left(&e) => Ok(Exported::default()),
         written => sorted(written, "standard output"),
     }
 }

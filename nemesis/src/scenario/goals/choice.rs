@@ -33,7 +33,7 @@ use crate::scenario::activity::Activity;
 use crate::scenario::catalogue::POWER_LOSS;
 use crate::scenario::combination::Pair;
 
-/// Pairs get no share of a run that is shorter than this, whose time the disk sites need.
+/// Pairs get no share before this time, because the disk sites need all of a short run.
 const PAIRS_AFTER: Duration = Duration::from_secs(30);
 
 /// The least comes first.

@@ -26,8 +26,8 @@ use std::path::Path;
 use growler_checker::collections::collect_tree::CollectTree;
 use growler_checker::history::json_line::numbers::as_given;
 use growler_checker::history::{
-    Event, EventType, FINAL, Key, PairError, Process, TRANSACTION, has_only_completions, pair,
-    with_invocations,
+    ELEMENTS_OF_ONE, Event, EventType, FINAL, Key, PairError, Process, TRANSACTION, has_only_completions,
+    pair, with_invocations,
 };
 use serde_json::Value;
 
@@ -209,11 +209,13 @@ fn write_json(events: &[Event], out: &mut dyn Write) -> Result<(), ExportError> 
     Ok(out.flush()?)
 }
 
-/// Writes the line of an event. A long one is read back first: it gains an index and a time, and formats spell and count
-/// values differently.
+/// Writes the line of an event. One that may have too many elements is read back first: it gains an index and a time, and
+/// formats count values differently.
 fn write_line(line: &str, event: &Event, format: Format, out: &mut dyn Write) -> Result<(), ExportError> {
-    let is_readable = line.len() < EVENT_BYTES_MAX / 4
-        || (line.len() <= EVENT_BYTES_MAX && read_from(line.as_bytes(), Path::new(""), format).is_ok());
+    let is_few = |elements: usize| (elements as u64) < ELEMENTS_OF_ONE;
+    let has_few = is_few(line.len()) || is_few(line.matches([',', ' ', '[', '{']).count());
+    let is_readable = line.len() <= EVENT_BYTES_MAX
+        && (has_few || read_from(line.as_bytes(), Path::new(""), format).is_ok());
     if !is_readable {
         return Err(ExportError::TooLarge { index: event.index, format: format.info().name });
     }
