@@ -34,7 +34,6 @@ mod lifetimes;
 mod merge;
 pub mod modelled;
 pub(crate) mod mutants;
-mod naming_share;
 mod precheck;
 pub(crate) mod register;
 mod register_check;

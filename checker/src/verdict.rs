@@ -8,6 +8,7 @@ pub mod collector;
 mod facets;
 pub mod features;
 pub mod interim;
+pub(crate) mod naming_share;
 mod reach;
 mod report;
 #[cfg(feature = "schema")]

@@ -8,9 +8,12 @@ use serde_json::json;
 
 /// With `allowed`, every other anomaly fails the run. Without it, all findings are wanted.
 fn evaluate(model: &str, events: &[Event], allowed: Option<&[&str]>) -> Evaluation {
+    evaluate_with(&Options { model: Some(model.to_owned()), ..Options::default() }, events, allowed)
+}
+
+fn evaluate_with(options: &Options, events: &[Event], allowed: Option<&[&str]>) -> Evaluation {
     let history = History::new(events).unwrap();
-    let mut plan =
-        Plan::new(&history, &Options { model: Some(model.to_owned()), ..Options::default() }).unwrap();
+    let mut plan = Plan::new(&history, options).unwrap();
     if let Some(allowed) = allowed {
         plan.fail_unless(&Vec::from_iter(allowed.iter().map(|&name| name.to_owned())));
     }
@@ -87,5 +90,40 @@ fn the_bound_does_not_touch_a_short_history_or_a_single_finding() {
         let bounded = evaluate(model, &events, Some(&[]));
         assert_eq!(report(&bounded), report(&evaluate(model, &events, None)), "{model}");
         assert!(bounded.findings().count() > 0 && !is_cut_short(&bounded), "{model}");
+    }
+}
+
+fn against(promise: &str) -> Options {
+    Options { model: Some("register".to_owned()), promise: Some(promise.to_owned()), ..Options::default() }
+}
+
+#[test]
+fn sequential_stops_searching_only_after_a_finding_that_fails_the_run() {
+    let missed = |history: HistoryBuilder, key: &str| history.on(key).write(0, 1).read(0, ());
+    let first = missed(HistoryBuilder::new(), "first").on("between");
+    let events =
+        missed((1..=40_000).fold(first, |history, nth| history.write(1, nth).read(2, nth)), "last").events();
+
+    for (allowed, count, is_cut_short) in [(&[][..], 1, true), (&["nonsequential"], 2, false)] {
+        let evaluation = evaluate_with(&against("sequential"), &events, Some(allowed));
+        let Report { findings, unknown, .. } = &evaluation.reports["sequential"];
+        assert_eq!(
+            (findings.len(), unknown.concat().contains("cut short")),
+            (count, is_cut_short),
+            "{unknown:?}"
+        );
+    }
+}
+
+#[test]
+fn causal_counts_the_findings_that_it_does_not_prove() {
+    let missed_cause = |history: HistoryBuilder, nth: u64| {
+        let (cause, effect) = (format!("cause{nth}"), format!("effect{nth}"));
+        history.on(&*cause).write(0, 1).on(&*effect).write(0, 2).read(1, 2).on(&*cause).read(1, ())
+    };
+    let events = (0..30).fold(HistoryBuilder::new(), missed_cause).events();
+    for allowed in [Some(&[][..]), None] {
+        let evaluation = evaluate_with(&against("causal"), &events, allowed);
+        assert_eq!(evaluation.reports["causal"].stats["causality-violated"], 30);
     }
 }

@@ -95,7 +95,7 @@ impl Check for Causal {
             Ok(()) => {
                 let pasts = CausalOrder { index, causes: &causes, order: &audit.order, lines: audit.lines };
                 report::unwritten(index, &audit.baseless, &mut findings);
-                report::lacking(&pasts, &audit.lacking, &audit.rates, &mut findings);
+                report::lacking(&pasts, &audit.lacking, &audit.rates, interim, &mut findings);
                 report::cycles(index, &cycle::find(index, &shown, &pasts), &mut findings);
                 report_unproved(
                     history,

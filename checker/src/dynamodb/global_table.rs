@@ -87,7 +87,7 @@ impl Check for GlobalTable {
             let mut left = Budget { steps: granted, ..*budget };
             let failed: Vec<_> =
                 all.iter().filter(|access| access.operation.outcome() == Outcome::Fail).copied().collect();
-            reversals::check(key, &accesses, &failed, &mut left, &mut findings);
+            reversals::check(key, &accesses, &failed, &mut left, interim, &mut findings);
             steps -= granted - left.steps;
             if accesses.iter().any(|access| access.is_write) {
                 written += 1;

@@ -7,9 +7,9 @@
 //! to read, so its budget is proportional to the first search. Once a finding fails the run, a [`NamingShare`] bounds both.
 
 use super::general::Limits;
-use super::naming_share::NamingShare;
 use crate::finding::Finding;
 use crate::verdict::interim::Interim;
+use crate::verdict::naming_share::NamingShare;
 
 /// Shrinking one proof may take `SHRINKING_FACTOR` times the steps of the first search on top of a floor. If steps are
 /// computations, the floor includes `SHRINKING_PASSES` passes over the object.

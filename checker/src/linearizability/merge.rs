@@ -9,13 +9,13 @@
 use serde_json::Value;
 
 use super::general::{Answer, END, Exhausted};
-use super::naming_share::{CUT_SHORT, NamingShare};
 use super::register::object::{Action, Entry, Object};
 use crate::anomaly::{NONLINEARIZABLE, STALE_READ};
 use crate::finding::facts::object::ObjectFacts;
 use crate::finding::wording::named;
 use crate::finding::{Finding, Op};
 use crate::history::{Key, Moment};
+use crate::verdict::naming_share::{CUT_SHORT, NamingShare};
 use crate::verdict::stats::Stat;
 use crate::verdict::{Dropped, Facet, Facets, Reach, Report, Validity};
 

@@ -30,6 +30,7 @@ use crate::linearizability::Linearizable;
 use crate::linearizability::budget::{StepCost, shrinking_steps};
 use crate::verdict::collector::Findings;
 use crate::verdict::interim::Interim;
+use crate::verdict::naming_share::{CUT_SHORT, NamingShare};
 use crate::verdict::stats::Stat;
 use crate::verdict::{Budget, Check, Report, Validity};
 
@@ -68,9 +69,13 @@ impl Check for Sequential {
         if self.0.orders(history, &part).is_ok_and(|keys| keys.iter().all(|key| key.order.is_some())) {
             return report(findings);
         }
-        let mut left = *budget;
+        let (mut searched, mut naming) = (0, NamingShare::default());
         for found in 0.. {
-            match solver::solve(&steps.all, &steps.initial, &mut left) {
+            let limit = (budget.steps - searched).min(naming.steps_left(searched));
+            let mut left = Budget { steps: limit, ..*budget };
+            let answer = solver::solve(&steps.all, &steps.initial, &mut left);
+            searched += limit - left.steps;
+            match answer {
                 Answer::Ordered => {
                     findings.blind_spot(
                         "sequential consistency ignores real time, so it accepts a stale read, and leaves lost writes to \
@@ -80,16 +85,20 @@ impl Check for Sequential {
                 }
                 Answer::Contradiction(core) if found < MOST => {
                     interim.refuted(|| counterexample::plain(&objects, &steps, &core));
-                    let searched = budget.steps - left.steps;
                     let shrinking = shrinking_steps(searched, steps.all.len(), StepCost::Computation);
                     let mut minimising = Budget { steps: shrinking.min(part.steps), ..*budget };
                     let finding = counterexample::exclude(&objects, &mut steps, core, &mut minimising);
                     interim.found(&finding);
+                    naming.note(&finding, interim, searched);
                     findings.list(finding);
                 }
                 Answer::Contradiction(_) => {
                     findings
                         .undecided(format!("there are more than {MOST} violations; the rest have no names"));
+                    break;
+                }
+                Answer::Unknown if naming.is_bounded() => {
+                    findings.undecided(CUT_SHORT.to_owned());
                     break;
                 }
                 Answer::Unknown => {
@@ -99,7 +108,7 @@ impl Check for Sequential {
                 }
             }
         }
-        findings.stat(Stat::STEPS.name(), budget.steps - left.steps);
+        findings.stat(Stat::STEPS.name(), searched);
         report(findings)
     }
 }

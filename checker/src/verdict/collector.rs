@@ -37,6 +37,8 @@ pub(crate) struct Findings {
     /// The combinations of a name and its general names that the listed findings have.
     listed: BTreeSet<Vec<String>>,
     merges: bool,
+    /// How many findings of one name are built: `KEPT`, or `LISTED`.
+    built_max: u64,
     summands: Summands,
 }
 
@@ -48,6 +50,7 @@ impl Findings {
             causes: BTreeMap::new(),
             listed: BTreeSet::new(),
             merges: true,
+            built_max: KEPT,
             summands: Summands::default(),
         }
     }
@@ -101,8 +104,16 @@ impl Findings {
     /// If `KEPT` findings of this name exist already, counts one more and returns true. Otherwise returns false, and
     /// the caller must add the finding.
     pub(crate) fn only_counts(&mut self, name: &str) -> bool {
-        let full = self.counts.get_mut(name).filter(|count| **count >= KEPT);
+        let full = self.counts.get_mut(name).filter(|count| **count >= self.built_max);
         full.map(|count| *count += 1).is_some()
+    }
+
+    /// Lowers the limit of `add_with` and `only_counts` to `LISTED` if the last listed finding fails the run, since the causes of the
+    /// unlisted ones cannot change the verdict then.
+    pub(crate) fn build_less_if_failed(&mut self, interim: &Interim<'_>) {
+        if self.report.findings.last().is_some_and(|finding| interim.fails(finding)) {
+            self.built_max = LISTED;
+        }
     }
 
     /// Records that `count` violations are counted under this name without a diagnosis of their own, so their causes

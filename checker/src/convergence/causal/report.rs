@@ -17,6 +17,7 @@ use crate::finding::facts::eventual::{CausalLink, CausalStep, EventualFacts};
 use crate::history::Outcome;
 use crate::history::version_index::{Action, OpId, VersionIndex};
 use crate::verdict::collector::Findings;
+use crate::verdict::interim::Interim;
 
 /// A response that lacks an operation of its causal past.
 #[derive(Clone, Copy)]
@@ -62,6 +63,7 @@ pub(super) fn lacking(
     pasts: &CausalOrder<'_, '_>,
     lacking: &[MissedCause],
     rates: &[Rate],
+    interim: &Interim<'_>,
     findings: &mut Findings,
 ) {
     let index = pasts.index;
@@ -72,6 +74,8 @@ pub(super) fn lacking(
     let mut missed = Tally::default();
     lacking.iter().for_each(|&lack| missed.add((lack.name(index), lack.missed), lack));
     for (lack, count) in missed.into_proofs() {
+        // The proof of each finding may take a search of the whole history.
+        findings.build_less_if_failed(interim);
         let (name, MissedCause { response, missed }) = (lack.name(index), lack);
         findings.add_with(name, || {
             let key = index.entry_at(response).key;

@@ -20,6 +20,8 @@ use crate::finding::facts::copies::CopyFacts;
 use crate::history::Key;
 use crate::verdict::Budget;
 use crate::verdict::collector::Findings;
+use crate::verdict::interim::Interim;
+use crate::verdict::naming_share::{CUT_SHORT, NamingShare};
 
 /// How many of the latest deletes before a wrong read its finding shows.
 const DELETES_CITED: usize = 20;
@@ -31,19 +33,29 @@ pub(super) fn check<'h>(
     all: &[Access<'h>],
     failed: &[Access<'h>],
     budget: &mut Budget,
+    interim: &Interim<'_>,
     findings: &mut Findings,
 ) {
     let mut rest = all.to_vec();
+    let (granted, mut naming) = (budget.steps, NamingShare::default());
     loop {
         let is_first = rest.len() == all.len();
-        match contradiction(&rest, budget) {
+        let steps = budget.steps.min(naming.steps_left(granted - budget.steps));
+        let mut left = Budget { steps, ..*budget };
+        let found = contradiction(&rest, &mut left);
+        budget.steps -= steps - left.steps;
+
+        match found {
             Ok(None) => return,
             // A proof that was cut short may blame too late a read, so it serves only if the key has no other.
-            Ok(Some((read, proof))) if is_first || budget.steps > 0 => {
+            Ok(Some((read, proof))) if is_first || left.steps > 0 => {
                 let reversal = Reversal::new(read, proof, all, failed);
                 rest.retain(|access| !reversal.explains(access));
-                findings.add(reversal.finding(key));
+                let finding = reversal.finding(key);
+                naming.note(&finding, interim, granted - budget.steps);
+                findings.add(finding);
             }
+            _ if naming.is_bounded() => return findings.undecided(format!("key {key}: {CUT_SHORT}")),
             _ => {
                 return findings.undecided(format!(
                     "key {key}: the search for an order of its writes ran out of steps or memory"

@@ -5,11 +5,11 @@
 //! finding that [fails](Interim::fails) the run starts the bound, which is counted in steps. A check that stops for it says so
 //! ([`CUT_SHORT`]), and is then undecided for the rest, so that no later judgement can turn it into a pass.
 
+use super::interim::Interim;
 use crate::finding::Finding;
-use crate::verdict::interim::Interim;
 
 /// The reason for a report's `unknown`.
-pub(super) const CUT_SHORT: &str =
+pub(crate) const CUT_SHORT: &str =
     "naming further findings was cut short, because one already fails the run; allow it to see the others";
 
 /// Further findings get this many steps, which is all that a short history needs, and one more for every `DIVISOR` steps that
@@ -17,7 +17,7 @@ pub(super) const CUT_SHORT: &str =
 const FLOOR: u64 = 250_000;
 const DIVISOR: u64 = 4;
 
-/// The bound of one object. `steps` always means all steps taken so far.
+/// The bound of one object, or of a check that does not divide its history. `steps` always means all steps taken so far.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct NamingShare {
     /// The steps at which the share is used up. `None` until a finding fails the run.
@@ -36,6 +36,11 @@ impl NamingShare {
     /// Whether a finding has failed the run.
     pub(crate) fn is_bounded(&self) -> bool {
         self.until.is_some()
+    }
+
+    /// The steps that further findings may still take.
+    pub(crate) fn steps_left(&self, steps: u64) -> u64 {
+        self.until.map_or(u64::MAX, |until| until.saturating_sub(steps))
     }
 
     /// Whether a further finding may be named. Ask only if there is one, because a refusal is reported.
