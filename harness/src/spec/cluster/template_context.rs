@@ -202,6 +202,9 @@ impl Variables {
         let list = |left_out| Value::from_object(MemberList { members: self.members.clone(), left_out });
         let lists = context! { members => list(None), peers => list(Some(self.position)) };
         render(template, merge_maps([Serde(self).into(), lists]))?.map_err(|e| {
+            if let Some(detail) = e.detail().filter(|_| e.kind() == minijinja::ErrorKind::InvalidOperation) {
+                return anyhow!("`{template}`: {detail}");
+            }
             let known: Vec<&str> = self.own.address.keys().map(String::as_str).collect();
             let ports = if known.is_empty() { "none".to_owned() } else { known.join(", ") };
             let written =
