@@ -108,3 +108,19 @@ fn a_result_that_cannot_be_written_is_an_environment_error_unless_its_reader_lef
         assert!(code == when_closed && !said.contains("standard output"), "{words}: {code} {said}");
     }
 }
+
+#[test]
+fn an_output_replaces_neither_a_pipe_nor_a_link() {
+    let directory = tempfile::tempdir().unwrap();
+    let path = |name| directory.path().join(name);
+    fs::write(path("history"), HISTORY).unwrap();
+    fs::write(path("target"), "").unwrap();
+    std::os::unix::fs::symlink("target", path("link")).unwrap();
+    nix::unistd::mkfifo(&path("pipe"), nix::sys::stat::Mode::S_IRWXU).unwrap();
+
+    for name in ["link", "pipe"] {
+        assert_rejected(directory.path(), &format!("check history --html {name}"), "not a regular file");
+    }
+    assert_eq!(outcome(directory.path(), "export history --format jsonl --out link", Stdio::null()).0, 0);
+    assert!(path("link").is_symlink() && fs::read_to_string(path("target")).unwrap().lines().count() == 4);
+}

@@ -1,4 +1,4 @@
-//! Keeps a command's output file from replacing a baseline, or a file of a result directory.
+//! Keeps a command's output file from replacing a baseline, a device, or a file of a result directory.
 
 use std::path::Path;
 
@@ -10,7 +10,7 @@ use growler_results::files::run::RunError;
 /// Rejects an output path that is a baseline file (a list of known anomalies), or one of the files that growler keeps in a result
 /// directory. `option` is the name of the command-line option, for the message.
 pub(super) fn check(option: &str, path: &Path) -> anyhow::Result<()> {
-    if ResultDirectory::owns(path) {
+    if ResultDirectory::owns(path) || path.canonicalize().is_ok_and(|target| ResultDirectory::owns(&target)) {
         bail!("{option} {}: that is one of a run's own files; choose another name", path.display());
     }
     if is_baseline(path) {
@@ -24,7 +24,11 @@ fn is_baseline(path: &Path) -> bool {
 }
 
 /// Rejects a path for an HTML report as `check` does, but accepts any `index.html`, since `growler report` can write that again.
+/// A page is renamed into place, so it would also replace a link, a device or a pipe.
 pub(super) fn check_page(option: &str, path: &Path) -> anyhow::Result<()> {
+    if path.symlink_metadata().is_ok_and(|found| !found.is_file() && !found.is_dir()) {
+        bail!("{option} {}: that is not a regular file; choose another name", path.display());
+    }
     if path.ends_with("index.html") { Ok(()) } else { check(option, path) }
 }
 

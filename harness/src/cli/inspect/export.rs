@@ -164,8 +164,8 @@ fn to_standard_output(export: Export<'_>) -> Result<Exported, CommandError> {
     }
 }
 
-/// Exports to `path` through a temporary file and a rename, so that a failure leaves the old file intact. A device or a pipe is
-/// written directly.
+/// Exports to `path` through a temporary file and a rename, so that a failure leaves the old file intact. A link, a device or
+/// a pipe is written directly.
 fn to_file(path: &Path, export: Export<'_>) -> Result<Exported, CommandError> {
     let shown = path.display().to_string();
     if path.file_name().is_none() {
@@ -178,8 +178,7 @@ fn to_file(path: &Path, export: Export<'_>) -> Result<Exported, CommandError> {
         Ok(exported)
     };
     let written = (|| {
-        // A device or a pipe cannot be replaced.
-        if fs::metadata(path).is_ok_and(|found| !found.is_file()) {
+        if fs::symlink_metadata(path).is_ok_and(|found| !found.is_file()) {
             return write(&File::create(path)?);
         }
         let draft = make_beside(path, |path| File::create_new(path))?;
