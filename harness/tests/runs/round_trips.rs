@@ -67,13 +67,17 @@ fn exports_keep_the_deepest_value_and_no_format_has_a_deeper_one() {
     let source = directory.path().join("source");
     let edn = |field| format!("{{:process 0 :type :invoke :f :write {field} {}}}\n", nested(127));
     for (deeper, reason) in [
-        (history(&nested(127)), "recursion limit"),
+        (history(&nested(128)), "recursion limit"),
         (edn(":value"), "nested more than 126 deep"),
         (edn(":observed"), "nested more than 126 deep"),
     ] {
         fs::write(&source, deeper).unwrap();
         assert!(assert_ends(&["check", text(&source)], 254).contains(reason), "{reason}");
     }
+
+    // Only the plainest JSON Lines can have one more level.
+    fs::write(&source, history(&nested(127))).unwrap();
+    assert!(assert_ends(&["export", text(&source), "--format", "jepsen-edn"], 254).contains("too large"));
 }
 
 #[test]

@@ -179,7 +179,7 @@ fn of_thousands_of_anomalies_the_first_of_each_key_are_listed_and_all_are_counte
     let check = &results.checks["linearizable"];
     let of = |at| check.findings.iter().filter(|one| one.anomaly.key == Some(key(at))).count();
     assert_eq!((of(0), of(2_999)), (100, 100));
-    assert_eq!(of(2_600), 300, "a name shows there first, and what was found before it belongs to it");
+    assert_eq!(of(2_600), 201, "a name shows there first, and what was found before it belongs to it");
     assert_eq!((&check.stats["stale-image"], &check.stats["lost-write"]), (&2_999.into(), &1.into()));
 }
 

@@ -24,6 +24,7 @@ use std::io::{self, Write};
 use std::path::Path;
 
 use growler_checker::collections::collect_tree::CollectTree;
+use growler_checker::finding::excerpt::is_deeper;
 use growler_checker::history::json_line::numbers::as_given;
 use growler_checker::history::{
     ELEMENTS_OF_ONE, Event, EventType, FINAL, Key, PairError, Process, TRANSACTION, has_only_completions,
@@ -33,8 +34,8 @@ use serde_json::Value;
 
 use super::perfetto::{self, Annotations};
 use super::{Format, read_from};
-use crate::history::EVENT_BYTES_MAX;
 use crate::history::zstd_stream::Compressor;
+use crate::history::{EVENT_BYTES_MAX, VALUE_DEPTH_MAX};
 use edn_text::{name, value as edn};
 
 /// How a history is written.
@@ -215,6 +216,7 @@ fn write_line(line: &str, event: &Event, format: Format, out: &mut dyn Write) ->
     let is_few = |elements: usize| (elements as u64) < ELEMENTS_OF_ONE;
     let has_few = is_few(line.len()) || is_few(line.matches([',', ' ', '[', '{']).count());
     let is_readable = line.len() <= EVENT_BYTES_MAX
+        && !is_deeper(&event.value, VALUE_DEPTH_MAX)
         && (has_few || read_from(line.as_bytes(), Path::new(""), format).is_ok());
     if !is_readable {
         return Err(ExportError::TooLarge { index: event.index, format: format.info().name });
