@@ -57,7 +57,7 @@ for request in map(json.loads, sys.stdin):
     key = init["name"] if f in ("set-up", "tear-down") else f"{init['name']}/{request['key']}"
     try:
         signal.setitimer(signal.ITIMER_REAL, init["timeout_ms"] / 1000)
-        if etcd.sock is None:
+        if etcd.sock is None or f == "tear-down":  # an idle connection may predate a restart
             etcd.connect()
         may_apply = f not in ("read", "members")  # from here on: etcd may commit a write that it answers with an error
         response = apply(f, key, request.get("value"))
