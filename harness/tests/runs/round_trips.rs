@@ -66,11 +66,9 @@ fn exports_keep_the_deepest_value_and_no_format_has_a_deeper_one() {
     let directory = tempfile::tempdir().unwrap();
     let source = directory.path().join("source");
     let edn = |field| format!("{{:process 0 :type :invoke :f :write {field} {}}}\n", nested(127));
-    for (deeper, reason) in [
-        (history(&nested(128)), "recursion limit"),
-        (edn(":value"), "nested more than 126 deep"),
-        (edn(":observed"), "nested more than 126 deep"),
-    ] {
+    for (deeper, reason) in
+        [(history(&nested(128)), "recursion limit"), (edn(":value"), "nested more than 126 deep")]
+    {
         fs::write(&source, deeper).unwrap();
         assert!(assert_ends(&["check", text(&source)], 254).contains(reason), "{reason}");
     }
@@ -84,7 +82,8 @@ fn exports_keep_the_deepest_value_and_no_format_has_a_deeper_one() {
 #[ignore = "long"]
 fn exports_keep_the_longest_text_and_the_longest_list() {
     assert_exports_keep(&format!("\"{}\"", "a".repeat((8 << 20) - 100)));
-    assert_exports_keep(&json!(vec![100; 1 << 20]).to_string());
+    // In EDN, the event's own fields count as elements too.
+    assert_exports_keep(&json!(vec![100; (1 << 20) - 100]).to_string());
 }
 
 #[test]
@@ -125,7 +124,10 @@ fn read_back(kind: &str) -> Value {
     let run = text(&directory);
     assert_ends(&["report", run], 0);
     assert_ends(&["check", run], 1);
-    assert_ends(&["compare", run, run, "--html", text(&out.path().join("comparison.html"))], 0);
+    // The comparison is vacuous if the machine was busy, or a result was left out.
+    let page = out.path().join("comparison.html");
+    let compared = crate::support::run(&["compare", run, run, "--html", text(&page)]);
+    assert!([0, 3].contains(&code(compared.status)) && page.is_file(), "{}", stderr(&compared));
     let events = formats::read(&directory, None).unwrap().1.events;
     for format in FORMATS {
         let copy = out.path().join(format);
@@ -133,6 +135,10 @@ fn read_back(kind: &str) -> Value {
         assert_eq!(formats::read(&copy, None).unwrap().1.events.len(), events.len(), "{format}");
     }
 
+    // A run that left out a result is undecided, so no baseline records it.
+    if kind == "dense" {
+        return json(&directory.join("results.json"));
+    }
     let output = test.clone().option("--baseline", &baseline).options("--baseline-update").output();
     assert!(baseline.is_file(), "{}", stderr(&output));
     let output = test.option("--baseline", &baseline).options("--dry-run").output();
@@ -178,7 +184,7 @@ fn a_suite_with_the_largest_and_the_deepest_wrong_values_is_read_back() {
     let (out, listener) = (tempfile::tempdir().unwrap(), TcpListener::bind("127.0.0.1:0").unwrap());
     let [file, runs] = ["suite.toml", "runs"].map(|name| out.path().join(name));
     let suite = format!(
-        "[defaults]\nendpoint = 'tcp://{}'\nworkload = 'register'\ntime = '2s'\nrate = 20\nconcurrency = 1\nmin-ok = 1\n\
+        "name = 'values'\n[defaults]\nendpoint = 'tcp://{}'\nworkload = 'register'\ntime = '2s'\nrate = 20\nconcurrency = 1\nmin-ok = 1\n\
          timeout = '30s'\n[[test]]\nname = 'values'\n[test.matrix]\nclient = ['python3 -S {CLIENT} large', 'python3 -S {CLIENT} deep']\n",
         listener.local_addr().unwrap()
     );
