@@ -189,7 +189,7 @@ fn a_suite_with_the_largest_and_the_deepest_wrong_values_is_read_back() {
         listener.local_addr().unwrap()
     );
     fs::write(&file, suite).unwrap();
-    assert_ends(&["suite", text(&file), "--out", text(&runs)], 1);
+    assert_ends(&["suite", text(&file), "--shard", "1/1", "--out", text(&runs)], 1);
 
     let directory = latest(&runs);
     assert_ends(&["report", text(&directory)], 0);
