@@ -78,6 +78,17 @@ impl Default for Budget {
     }
 }
 
+impl Budget {
+    /// Gives `work` a budget of its own with at most `steps` of these steps, and deducts those that it takes.
+    pub(crate) fn lend<T>(&mut self, steps: u64, work: impl FnOnce(&mut Self) -> T) -> T {
+        let mut share = Self { steps: steps.min(self.steps), ..*self };
+        self.steps -= share.steps;
+        let result = work(&mut share);
+        self.steps += share.steps;
+        result
+    }
+}
+
 /// Checks a history against one consistency property.
 pub trait Check: Send + Sync {
     /// The name under `checks` in `results.json`, for instance `linearizable`.

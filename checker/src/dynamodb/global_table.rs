@@ -72,7 +72,7 @@ impl Check for GlobalTable {
                 .undecided("the history names fewer than two regions, so nothing was replicated".to_owned());
         }
         let mut figures = Figures::new(history, outline.span_ns());
-        let (mut steps, mut written, mut converged) = (budget.steps, 0_u64, 0_u64);
+        let (mut left, mut written, mut converged) = (*budget, 0_u64, 0_u64);
         for (key, operations) in history.by_key() {
             let (Some(key), Some(all)) = (key, Access::all(&operations)) else {
                 let index = operations[0].index;
@@ -83,12 +83,12 @@ impl Check for GlobalTable {
             };
             let before = findings.count();
             let accesses = with_known_origin(key, &all, &mut findings);
-            let granted = steps.min(budget.steps / BUDGET_SHARES + STEPS_PER_ACCESS * accesses.len() as u64);
-            let mut left = Budget { steps: granted, ..*budget };
+            let steps = budget.steps / BUDGET_SHARES + STEPS_PER_ACCESS * accesses.len() as u64;
             let failed: Vec<_> =
                 all.iter().filter(|access| access.operation.outcome() == Outcome::Fail).copied().collect();
-            reversals::check(key, &accesses, &failed, &mut left, interim, &mut findings);
-            steps -= granted - left.steps;
+            left.lend(steps, |share| {
+                reversals::check(key, &accesses, &failed, share, interim, &mut findings)
+            });
             if accesses.iter().any(|access| access.is_write) {
                 written += 1;
                 converged += u64::from(agreement::check(key, &accesses, &regions, &mut findings));

@@ -69,12 +69,11 @@ impl Check for Sequential {
         if self.0.orders(history, &part).is_ok_and(|keys| keys.iter().all(|key| key.order.is_some())) {
             return report(findings);
         }
-        let (mut searched, mut naming) = (0, NamingShare::default());
+        let (mut left, mut naming) = (*budget, NamingShare::default());
         for found in 0.. {
-            let limit = (budget.steps - searched).min(naming.steps_left(searched));
-            let mut left = Budget { steps: limit, ..*budget };
-            let answer = solver::solve(&steps.all, &steps.initial, &mut left);
-            searched += limit - left.steps;
+            let limit = naming.steps_left(budget.steps - left.steps);
+            let answer = left.lend(limit, |share| solver::solve(&steps.all, &steps.initial, share));
+            let searched = budget.steps - left.steps;
             match answer {
                 Answer::Ordered => {
                     findings.blind_spot(
@@ -108,7 +107,7 @@ impl Check for Sequential {
                 }
             }
         }
-        findings.stat(Stat::STEPS.name(), searched);
+        findings.stat(Stat::STEPS.name(), budget.steps - left.steps);
         report(findings)
     }
 }

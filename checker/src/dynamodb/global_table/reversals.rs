@@ -40,15 +40,13 @@ pub(super) fn check<'h>(
     let (granted, mut naming) = (budget.steps, NamingShare::default());
     loop {
         let is_first = rest.len() == all.len();
-        let steps = budget.steps.min(naming.steps_left(granted - budget.steps));
-        let mut left = Budget { steps, ..*budget };
-        let found = contradiction(&rest, &mut left);
-        budget.steps -= steps - left.steps;
+        let steps = naming.steps_left(granted - budget.steps);
+        let (found, steps_left) = budget.lend(steps, |share| (contradiction(&rest, share), share.steps));
 
         match found {
             Ok(None) => return,
             // A proof that was cut short may blame too late a read, so it serves only if the key has no other.
-            Ok(Some((read, proof))) if is_first || left.steps > 0 => {
+            Ok(Some((read, proof))) if is_first || steps_left > 0 => {
                 let reversal = Reversal::new(read, proof, all, failed);
                 rest.retain(|access| !reversal.explains(access));
                 let finding = reversal.finding(key);

@@ -63,11 +63,9 @@ pub(super) fn is_beyond_lag(problem: &Problem<'_>, until: usize, budget: &mut Bu
     early.reads.retain(|read| read.ret <= until);
 
     let transfers = problem.moves.partition_point(|transfer| transfer.call < until) as u64;
-    let mut share = Budget { steps: budget.steps.min(EARLY_STEPS.0 + EARLY_STEPS.1 * transfers), ..*budget };
-    budget.steps -= share.steps;
-    let order = search_with_lag(&early, Some(origin), None, &mut share);
-    budget.steps += share.steps;
-    order.is_none() && share.steps > 0
+    budget.lend(EARLY_STEPS.0 + EARLY_STEPS.1 * transfers, |share| {
+        search_with_lag(&early, Some(origin), None, share).is_none() && share.steps > 0
+    })
 }
 
 /// Describes an acknowledged transfer that the last reads of the history miss. `None` unless lag explains every read

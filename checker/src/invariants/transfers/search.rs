@@ -99,10 +99,8 @@ pub(super) fn finds_strict_order(problem: &Problem<'_>, budget: &mut Budget) -> 
     strict.real_time = RealTime::Global;
 
     let limits = Limits { until: usize::MAX, stalled: STRICT_STALLED };
-    let mut share = Budget { steps: budget.steps / STRICT_SHARE, ..*budget };
-    budget.steps -= share.steps;
-    let (order, _) = search(&strict, vec![State::start(&strict)], limits, &mut share);
-    budget.steps += share.steps;
+    let start = vec![State::start(&strict)];
+    let (order, _) = budget.lend(budget.steps / STRICT_SHARE, |share| search(&strict, start, limits, share));
     matches!(order, Order::Found { .. })
 }
 
