@@ -43,6 +43,8 @@ pub use crate::anomaly::descriptor::Severity;
 use crate::history::Key;
 use absence::Absence;
 use details::Details;
+use facts::eventual::EventualFacts;
+use facts::isolation::IsolationFacts;
 use op::Cites;
 
 /// A violation with its proof and diagnosis. One finding covers all wrong responses that have the same cause.
@@ -186,11 +188,19 @@ impl Finding {
     }
 
     /// The index of the operation that tells when the anomaly arose: the one at fault, or else the wrong response. Final reads
-    /// only reveal an anomaly of convergence, so there it is the first operation.
+    /// only reveal an anomaly of convergence, so there it is the first operation. A loss arose after the last read that had the value.
     #[must_use]
     pub fn origin(&self) -> Option<u64> {
         let first = self.anomaly.ops.first().copied().filter(|_| matches!(self.facts, Facts::Eventual(_)));
-        self.cause.and_then(Op::index).or(first).or(self.details.wrong).or(self.anomaly.ops.last().copied())
+        let last_seen = match &self.facts {
+            Facts::Eventual(EventualFacts::LostElement { last_seen, .. }) => *last_seen,
+            Facts::Isolation(IsolationFacts::LostWrite { loss, .. }) => {
+                loss.last_seen.as_ref().map(|read| read.op)
+            }
+            _ => None,
+        };
+        let known = last_seen.or(self.cause).and_then(Op::index);
+        known.or(first).or(self.details.wrong).or(self.anomaly.ops.last().copied())
     }
 
     /// Adds operations, by index, to the anomaly's context, which helps a reader but proves nothing. Skips those in the proof.

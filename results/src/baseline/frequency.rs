@@ -1,7 +1,8 @@
 //! How often an anomaly showed, and whether a run shows it so much more often than its baseline that chance cannot explain it.
 //!
 //! Findings cluster: one failover can lose hundreds of writes. So the findings of one *period* count as one *incident*. A period is
-//! a fault, with those that overlap it and the recovery, or a tenth of a second without one. A rise fails the gate only if it has all of these:
+//! a fault, with those that overlap it and the recovery, or a tenth of a second without one. A fault can destroy data of any age, so
+//! a finding belongs to it if nobody read its key between the finding's origin and that fault. A rise fails the gate only if it has all of these:
 //!
 //! - It is large: `FACTOR` times the findings for each operation.
 //! - It is significant. If the system is unchanged, each incident is as likely to be in the run as its share of the operations
@@ -12,7 +13,7 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 
 use growler_checker::Evaluation;
-use growler_checker::history::Outcome;
+use growler_checker::history::{Key, Operation, Outcome};
 use growler_checker::verdict::stats::total_of_anomaly;
 use growler_plan::{Plan, TOLD};
 use serde::{Deserialize, Serialize};
@@ -83,12 +84,11 @@ impl Occurrences {
             return Self::default();
         }
         let faults = fault_periods(plan);
-        let mut starts: BTreeMap<u64, Option<u64>> = BTreeMap::new();
-        starts.extend(origins.values().flatten().map(|index| (*index, None)));
+        let mut onsets = Onsets::new(origins.values().flatten().copied());
         let (mut served, mut samples) = ([0_u64; 2], [Vec::new(), Vec::new()]);
         operations.each_chunk(&mut |chunk| {
             for op in chunk {
-                starts.entry(op.index).and_modify(|start| *start = Some(op.start_ns()));
+                onsets.add(op);
                 // Final reads and checkpoints only reveal what happened before them.
                 if op.outcome() == Outcome::Ok && !op.is_marked_final() && !op.is_provisional() {
                     let part = usize::from(period(&faults, op.start_ns()).0);
@@ -101,7 +101,7 @@ impl Occurrences {
 
         let stats = || evaluation.reports.values().map(|report| &report.stats);
         let parts = |(name, indexes): (&String, &Vec<u64>)| {
-            let times = Vec::from_iter(indexes.iter().filter_map(|index| starts[index]));
+            let times = Vec::from_iter(indexes.iter().filter_map(|index| onsets.time(*index, &faults)));
             let total = total_of_anomaly(name, times.len(), stats());
             (name.clone(), Part::both(&times, total, served, &faults, &samples))
         };
@@ -129,6 +129,41 @@ impl Occurrences {
             count(before.findings),
             count(before.operations)
         ))
+    }
+}
+
+/// The time in which each finding arose: from the start of its origin to the next read of the same key.
+struct Onsets {
+    /// By the index of the origin. A span is empty if no read followed.
+    spans: BTreeMap<u64, Option<Range<u64>>>,
+    /// The origins that no read has followed yet, by key.
+    unread: BTreeMap<Option<Key>, Vec<u64>>,
+}
+
+impl Onsets {
+    fn new(origins: impl Iterator<Item = u64>) -> Self {
+        Self { spans: origins.map(|index| (index, None)).collect(), unread: BTreeMap::new() }
+    }
+
+    /// Takes the next operation, in the order of invocation.
+    fn add(&mut self, op: &Operation<'_>) {
+        let now = op.start_ns();
+        if op.f() == "read" && op.outcome() == Outcome::Ok {
+            for origin in self.unread.remove(&op.invocation.key).unwrap_or_default() {
+                self.spans.get_mut(&origin).into_iter().flatten().for_each(|span| span.end = now);
+            }
+        }
+        if let Some(span) = self.spans.get_mut(&op.index) {
+            *span = Some(now..now);
+            self.unread.entry(op.invocation.key.clone()).or_default().push(op.index);
+        }
+    }
+
+    /// The first time in the span of `origin` that a fault's period has, or else the span's start.
+    fn time(&self, origin: u64, faults: &[Range<u64>]) -> Option<u64> {
+        let span = self.spans.get(&origin)?.as_ref()?;
+        let next = faults.get(faults.partition_point(|fault| fault.end <= span.start));
+        Some(next.filter(|fault| span.contains(&fault.start)).map_or(span.start, |fault| fault.start))
     }
 }
 
@@ -267,9 +302,11 @@ fn period(faults: &[Range<u64>], ns: u64) -> (bool, u64) {
 
 #[cfg(test)]
 mod tests {
+    use growler_checker::history::{Event, History};
     use growler_plan::FaultEntry;
     use rand::rngs::ChaCha8Rng;
     use rand::{RngExt, SeedableRng};
+    use serde_json::json;
 
     use super::*;
 
@@ -331,6 +368,32 @@ mod tests {
             };
             let periods = fault_periods(&Plan { faults: vec![fault], ..Plan::default() });
             assert_eq!(period(&periods, 6 * SECOND), (true, expected * tenth), "{what}");
+        }
+    }
+
+    #[test]
+    fn a_finding_belongs_to_a_fault_unless_its_key_was_read_before_that() {
+        let faults = [5 * SECOND..6 * SECOND, 8 * SECOND..9 * SECOND];
+        for (what, later, expected) in [
+            ("read before the fault", ["read", "a", "ok", "2"], 1),
+            ("read only after it", ["read", "a", "ok", "7"], 5),
+            ("read only after both", ["read", "a", "ok", "10"], 5),
+            ("a read that failed", ["read", "a", "fail", "2"], 5),
+            ("a read of another key", ["read", "b", "ok", "2"], 5),
+            ("a write", ["add", "a", "ok", "2"], 5),
+        ] {
+            let mut events: Vec<Event> = Vec::new();
+            for [f, key, outcome, second] in [["add", "a", "ok", "1"], later, ["read", "a", "ok", "11"]] {
+                for kind in ["invoke", outcome] {
+                    let (index, time) = (events.len(), second.parse::<u64>().unwrap() * SECOND);
+                    let event =
+                        json!({"index": index, "time": time, "process": 0, "type": kind, "f": f, "key": key});
+                    events.push(serde_json::from_str(&event.to_string()).unwrap());
+                }
+            }
+            let mut onsets = Onsets::new([0].into_iter());
+            History::new(&events).unwrap().operations().iter().for_each(|op| onsets.add(op));
+            assert_eq!(onsets.time(0, &faults), Some(expected * SECOND), "{what}");
         }
     }
 
