@@ -236,7 +236,11 @@ pub(crate) const HISTORIES: &[Case] = &[
     // Compressed.
     refused("compressed zeros", "read error", &[("h", || bomb(0, 4_000_000_000))]),
     refused("compressed line ends", EXPANDS, &[("h", || bomb(b'\n', 4_000_000_000))]),
-    refused("compressed events", EXPANDS, &[("h", || packed(&line(0, "invoke", "read", "null"), 2_000_000))]),
+    refused(
+        "compressed events",
+        EXPANDS,
+        &[("h", || packed(&["invoke", "ok"].map(|kind| line(0, kind, "read", "null")).concat(), 2_000_000))],
+    ),
     refused(
         "compressed EDN",
         EXPANDS,
