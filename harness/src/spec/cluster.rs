@@ -36,7 +36,7 @@ use nix::sys::signal::Signal;
 use serde::{Deserialize, Deserializer};
 use toml::Spanned;
 
-use super::hint::FileKind;
+use super::hint::{FileKind, with_advice_if_history};
 use super::{Endpoints, toml_file};
 use crate::mechanism::Mechanism;
 use agent::AgentKeys;
@@ -306,7 +306,8 @@ impl ClusterFile {
     /// Reads and validates a cluster file, with these values of `--var`. Given a compose file instead, it prints a draft of a
     /// cluster file for it, and fails.
     pub(crate) fn read(path: &Path, vars: &[(String, String)]) -> anyhow::Result<Self> {
-        Self::parse(path, &Self::read_text(path)?, vars)
+        let file = Self::read_text(path).and_then(|text| Self::parse(path, &text, vars));
+        file.map_err(|e| with_advice_if_history(path, e))
     }
 
     /// Reads the file as if it had no `tear-down`, for a command that only heals.

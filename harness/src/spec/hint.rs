@@ -8,7 +8,7 @@ mod files;
 mod spelling;
 mod vocabulary;
 
-pub(crate) use files::{FileKind, with_advice_on_history};
+pub(crate) use files::{FileKind, with_advice_if_history, with_advice_on_history};
 pub(crate) use vocabulary::Topic;
 
 /// The options and keys that let growler reach other machines, run recorded commands, delete data, take more nodes down,

@@ -24,6 +24,7 @@ use growler_workloads::descriptor::Descriptor;
 
 use self::fault_kinds::{check_combination, find_faults, possible};
 use super::client::{self, UserClient};
+use super::hint::with_advice_if_history;
 use super::plan_file::PlanFile;
 use super::{
     ClusterFile, Endpoints, Faults, Load, Restores, Scenarios, Seeds, Store, Target, TestOptions, TestSpec,
@@ -69,7 +70,8 @@ fn resolve(options: &TestOptions, linked: Option<&Linked>) -> anyhow::Result<Tes
     // Find the wanted kinds of fault: those of a plan file or a recipe, else those of `--faults` or the default ones.
     let recipe = options.plan.as_deref().and_then(find_recipe);
     let fixed = fixed_plan(options)?;
-    let file = fixed.filter(|_| recipe.is_none()).map(PlanFile::read).transpose()?;
+    let read = |path| PlanFile::read(path).map_err(|e| with_advice_if_history(path, e));
+    let file = fixed.filter(|_| recipe.is_none()).map(read).transpose()?;
     let main_start_ns = file.as_ref().and_then(|file| file.main_start_ns);
     let mut warnings = file.as_ref().map(|file| file.warnings.clone()).unwrap_or_default();
     let wanted = match (&file, recipe) {

@@ -50,6 +50,11 @@ fn a_file_beyond_its_limit_is_rejected_unread() {
         "test --dry-run --plan history",
         "not a fault plan: trailing characters at line 2",
     );
+
+    fs::write(directory.path().join("h.jsonl"), HISTORY).unwrap();
+    for option in ["--plan", "--cluster"] {
+        assert_rejected(directory.path(), &format!("test {option} h.jsonl"), "`growler check h.jsonl`");
+    }
 }
 
 #[test]
@@ -123,4 +128,12 @@ fn an_output_replaces_neither_a_pipe_nor_a_link() {
     }
     assert_eq!(outcome(directory.path(), "export history --format jsonl --out link", Stdio::null()).0, 0);
     assert!(path("link").is_symlink() && fs::read_to_string(path("target")).unwrap().lines().count() == 4);
+
+    assert_rejected(directory.path(), "export history --format jsonl --key absent --out link", "absent");
+    assert_eq!(fs::read_to_string(path("target")).unwrap().lines().count(), 4);
+
+    let mut captured = File::create_new(path("captured")).unwrap();
+    let words = "export history --format jsonl --out /dev/fd/1";
+    assert_eq!(outcome(directory.path(), words, captured.try_clone().unwrap()).0, 0);
+    assert_eq!(std::io::read_to_string(&mut captured).unwrap().lines().count(), 4);
 }

@@ -164,8 +164,8 @@ fn to_standard_output(export: Export<'_>) -> Result<Exported, CommandError> {
     }
 }
 
-/// Exports to `path` through a temporary file and a rename, so that a failure leaves the old file intact. A link, a device or
-/// a pipe is written directly.
+/// Exports to `path` through a temporary file and a rename, so that a failure leaves the old file intact. A link to a file
+/// stays a link. A device or a pipe is written directly.
 fn to_file(path: &Path, export: Export<'_>) -> Result<Exported, CommandError> {
     let shown = path.display().to_string();
     if path.file_name().is_none() {
@@ -177,6 +177,10 @@ fn to_file(path: &Path, export: Export<'_>) -> Result<Exported, CommandError> {
         out.flush()?;
         Ok(exported)
     };
+    // `/dev/stdout` may be a link to a file, but its reader holds that file open and would miss a replacement.
+    let is_descriptor = path.starts_with("/dev") || path.starts_with("/proc");
+    let target = path.canonicalize().ok().filter(|_| !is_descriptor);
+    let path = target.as_deref().unwrap_or(path);
     let written = (|| {
         if fs::symlink_metadata(path).is_ok_and(|found| !found.is_file()) {
             return write(&File::create(path)?);

@@ -46,7 +46,7 @@ impl ClusterFile {
 
     /// Whether the copy at this path has other contents, apart from `[vars]`, which options change.
     pub(crate) fn differs_from(&self, copy: &Path) -> bool {
-        let text = std::fs::read_to_string(copy).unwrap_or_default();
+        let text = Self::read_text(copy).unwrap_or_default();
         let mut kept: Map<String, Value> = toml::from_str(&text).unwrap_or_default();
         kept.remove("vars");
         !may_be_same(&kept.into(), &self.redacted_document().into())

@@ -62,6 +62,16 @@ pub(crate) fn with_advice_on_history(path: &Path, error: impl Into<anyhow::Error
     }
 }
 
+/// The `error` of a cluster file or a plan that could not be read, with advice if its name is that of a history.
+pub(crate) fn with_advice_if_history(path: &Path, error: anyhow::Error) -> anyhow::Error {
+    let is_history = path.extension().is_some_and(|end| end == "jsonl" || end == "edn" || end == "zst");
+    if !(is_history && path.is_file()) {
+        return error;
+    }
+    let command = command_line(&["check".to_owned(), path.display().to_string()]);
+    anyhow!("{error:#}; if it is a history, check it with `{command}`")
+}
+
 /// If `path` is a file of a run or suite other than its history, returns that run's or suite's directory.
 fn result_directory(path: &Path) -> Option<PathBuf> {
     let is_history = path.file_name()?.to_string_lossy().starts_with("history.jsonl");
