@@ -44,7 +44,6 @@ use crate::history::Key;
 use absence::Absence;
 use details::Details;
 use facts::eventual::EventualFacts;
-use facts::isolation::IsolationFacts;
 use op::Cites;
 
 /// A violation with its proof and diagnosis. One finding covers all wrong responses that have the same cause.
@@ -157,6 +156,16 @@ pub enum Verification {
     Refuted,
 }
 
+/// The operations, by index, between which an anomaly arose.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Origin {
+    /// The operation at fault, such as the write that was lost, or else the wrong response.
+    pub first: u64,
+    /// The anomaly existed when this operation's key was next read. It is the wrong response, or the last operation that had a lost
+    /// element.
+    pub last: u64,
+}
+
 impl Finding {
     /// A finding of the anomaly `name` on `key`. Its proof is the operations with the indexes `ops`, sorted and deduplicated.
     pub(crate) fn new(name: &str, key: Option<&Key>, ops: Vec<u64>, facts: impl Into<Facts>) -> Self {
@@ -187,20 +196,18 @@ impl Finding {
         }
     }
 
-    /// The index of the operation that tells when the anomaly arose: the one at fault, or else the wrong response. Final reads
-    /// only reveal an anomaly of convergence, so there it is the first operation. A loss arose after the last read that had the value.
+    /// When the anomaly arose. `None` if the finding cites no operation.
     #[must_use]
-    pub fn origin(&self) -> Option<u64> {
-        let first = self.anomaly.ops.first().copied().filter(|_| matches!(self.facts, Facts::Eventual(_)));
-        let last_seen = match &self.facts {
-            Facts::Eventual(EventualFacts::LostElement { last_seen, .. }) => *last_seen,
-            Facts::Isolation(IsolationFacts::LostWrite { loss, .. }) => {
-                loss.last_seen.as_ref().map(|read| read.op)
-            }
-            _ => None,
+    pub fn origin(&self) -> Option<Origin> {
+        let wrong = self.details.wrong.or(self.anomaly.ops.last().copied());
+        // Final reads only reveal an anomaly of convergence.
+        let earliest = self.anomaly.ops.first().copied().filter(|_| matches!(self.facts, Facts::Eventual(_)));
+        let first = self.cause.and_then(Op::index).or(earliest).or(wrong)?;
+        let last = match self.facts {
+            Facts::Eventual(EventualFacts::LostElement { last_seen, .. }) => last_seen.and_then(Op::index),
+            _ => wrong,
         };
-        let known = last_seen.or(self.cause).and_then(Op::index);
-        known.or(first).or(self.details.wrong).or(self.anomaly.ops.last().copied())
+        Some(Origin { first, last: last.map_or(first, |last| last.max(first)) })
     }
 
     /// Adds operations, by index, to the anomaly's context, which helps a reader but proves nothing. Skips those in the proof.

@@ -4,9 +4,10 @@ use std::collections::BTreeMap;
 
 use serde_json::Value;
 
+use super::naming_share::CUT_SHORT;
 use super::{Facets, Reach, Validity};
 use crate::finding::class::{LAG_OR_LOSS, is_lag, unproven_loss};
-use crate::finding::{Finding, Narrator, Note};
+use crate::finding::{Finding, Narrator, Note, Origin};
 use crate::history::History;
 
 /// The result of one check, as data.
@@ -21,7 +22,7 @@ pub struct Report {
     /// finding has its `FindingClass`, for example because its diagnosis gave it a new name.
     pub unlisted: Vec<Finding>,
     /// By name, the [`Finding::origin`] of each finding that was built and is not listed. No file stores them.
-    pub unlisted_origins: BTreeMap<String, Vec<u64>>,
+    pub unlisted_origins: BTreeMap<String, Vec<Origin>>,
     /// By name, the number of findings that were counted but not diagnosed, while all diagnosed ones of that name got a
     /// more specific name. Their causes are unknown.
     pub undiagnosed: BTreeMap<String, u64>,
@@ -51,6 +52,12 @@ pub struct Usage {
 }
 
 impl Report {
+    /// Whether the check stopped naming findings because one already fails the run.
+    #[must_use]
+    pub fn is_cut_short(&self) -> bool {
+        self.unknown.iter().any(|reason| reason.contains(CUT_SHORT))
+    }
+
     /// A valid report without findings or stats.
     #[must_use]
     pub fn valid() -> Self {

@@ -1,8 +1,12 @@
 //! How often an anomaly showed, and whether a run shows it so much more often than its baseline that chance cannot explain it.
 //!
 //! Findings cluster: one failover can lose hundreds of writes. So the findings of one *period* count as one *incident*. A period is
-//! a fault, with those that overlap it and the recovery, or a tenth of a second without one. A fault can destroy data of any age, so
-//! a finding belongs to it if nobody read its key between the finding's origin and that fault. A rise fails the gate only if it has all of these:
+//! a fault, with those that overlap it and the recovery, or a tenth of a second without one.
+//!
+//! A finding counts with the period of its origin, such as the write that was lost. One crash can lose the writes of every period, and
+//! those losses could hide a new bug that needs no fault. So a third part counts only the findings that had shown before the next fault.
+//!
+//! A rise in one part fails the gate only if it has all of these:
 //!
 //! - It is large: `FACTOR` times the findings for each operation.
 //! - It is significant. If the system is unchanged, each incident is as likely to be in the run as its share of the operations
@@ -13,6 +17,7 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 
 use growler_checker::Evaluation;
+use growler_checker::finding::Origin;
 use growler_checker::history::{Key, Operation, Outcome};
 use growler_checker::verdict::stats::total_of_anomaly;
 use growler_plan::{Plan, TOLD};
@@ -43,7 +48,12 @@ pub struct Frequency {
     pub without_faults: Tally,
     /// While some fault was.
     pub with_faults: Tally,
+    /// Those of `without_faults` that had shown before the next fault began.
+    pub between_faults: Tally,
 }
+
+/// How a message describes each part of a [`Frequency`].
+const PARTS: [&str; 3] = ["without faults", "under faults", "between faults"];
 
 /// The findings in one part of a run.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -62,9 +72,9 @@ pub struct Tally {
 
 /// When the anomalies of a run showed.
 #[derive(Debug, Clone, Default)]
-pub struct Occurrences(BTreeMap<String, [Part; 2]>);
+pub struct Occurrences(BTreeMap<String, [Part; 3]>);
 
-/// The findings of one anomaly, without faults or with them.
+/// The findings of one anomaly in one part of a run.
 #[derive(Debug, Clone, Default)]
 struct Part {
     /// Includes its share of the findings that were only counted.
@@ -84,11 +94,11 @@ impl Occurrences {
             return Self::default();
         }
         let faults = fault_periods(plan);
-        let mut onsets = Onsets::new(origins.values().flatten().copied());
+        let mut spans = Spans::new(origins.values().flatten());
         let (mut served, mut samples) = ([0_u64; 2], [Vec::new(), Vec::new()]);
         operations.each_chunk(&mut |chunk| {
             for op in chunk {
-                onsets.add(op);
+                spans.add(op);
                 // Final reads and checkpoints only reveal what happened before them.
                 if op.outcome() == Outcome::Ok && !op.is_marked_final() && !op.is_provisional() {
                     let part = usize::from(period(&faults, op.start_ns()).0);
@@ -100,28 +110,23 @@ impl Occurrences {
         samples.iter_mut().for_each(|sample| sample.sort_unstable());
 
         let stats = || evaluation.reports.values().map(|report| &report.stats);
-        let parts = |(name, indexes): (&String, &Vec<u64>)| {
-            let times = Vec::from_iter(indexes.iter().filter_map(|index| onsets.time(*index, &faults)));
+        let parts = |(name, origins): (&String, &Vec<Origin>)| {
+            let times = Vec::from_iter(origins.iter().filter_map(|origin| spans.of(*origin)));
             let total = total_of_anomaly(name, times.len(), stats());
-            (name.clone(), Part::both(&times, total, served, &faults, &samples))
+            (name.clone(), Part::all(&times, total, served, &faults, &samples))
         };
         Self(origins.iter().map(parts).collect())
     }
 
     /// What a baseline records of the anomaly `name`. `None` if its findings cite no operations.
     pub(crate) fn frequency(&self, name: &str) -> Option<Frequency> {
-        let [without_faults, with_faults] = self.0.get(name)?.each_ref().map(Part::tally);
-        Some(Frequency { without_faults, with_faults })
+        Some(Frequency::of(self.0.get(name)?.each_ref().map(Part::tally)))
     }
 
     /// A description of the rise, if the anomaly `name` has become more frequent than `recorded`.
     pub(crate) fn rise(&self, name: &str, recorded: &Frequency) -> Option<String> {
-        let [without_faults, with_faults] = self.0.get(name)?;
-        let pairs = [
-            (without_faults, recorded.without_faults, "without faults"),
-            (with_faults, recorded.with_faults, "under faults"),
-        ];
-        let (now, before, when) = pairs.into_iter().find(|(now, before, _)| now.exceeds(before))?;
+        let mut parts = self.0.get(name)?.iter().zip(recorded.parts()).zip(PARTS);
+        let ((now, before), when) = parts.find(|((now, before), _)| now.exceeds(before))?;
         Some(format!(
             "{} in {} {when}, up from {} in {}",
             count(now.findings),
@@ -132,38 +137,37 @@ impl Occurrences {
     }
 }
 
-/// The time in which each finding arose: from the start of its origin to the next read of the same key.
-struct Onsets {
-    /// By the index of the origin. A span is empty if no read followed.
-    spans: BTreeMap<u64, Option<Range<u64>>>,
-    /// The origins that no read has followed yet, by key.
+/// Finds the time in which each finding arose.
+struct Spans {
+    /// For each operation of an [`Origin`], by index: from its start to that of the next read of its key. Empty if none follows.
+    until_read: BTreeMap<u64, Option<Range<u64>>>,
+    /// Those operations that no read has followed yet, by key.
     unread: BTreeMap<Option<Key>, Vec<u64>>,
 }
 
-impl Onsets {
-    fn new(origins: impl Iterator<Item = u64>) -> Self {
-        Self { spans: origins.map(|index| (index, None)).collect(), unread: BTreeMap::new() }
+impl Spans {
+    fn new<'o>(origins: impl Iterator<Item = &'o Origin>) -> Self {
+        let until_read = origins.flat_map(|origin| [(origin.first, None), (origin.last, None)]).collect();
+        Self { until_read, unread: BTreeMap::new() }
     }
 
-    /// Takes the next operation, in the order of invocation.
+    /// Takes the next operation. One that comes late, as in the chunks of a long history, only makes a span longer.
     fn add(&mut self, op: &Operation<'_>) {
         let now = op.start_ns();
         if op.f() == "read" && op.outcome() == Outcome::Ok {
-            for origin in self.unread.remove(&op.invocation.key).unwrap_or_default() {
-                self.spans.get_mut(&origin).into_iter().flatten().for_each(|span| span.end = now);
+            for index in self.unread.remove(&op.invocation.key).unwrap_or_default() {
+                self.until_read.get_mut(&index).into_iter().flatten().for_each(|span| span.end = now);
             }
         }
-        if let Some(span) = self.spans.get_mut(&op.index) {
+        if let Some(span) = self.until_read.get_mut(&op.index) {
             *span = Some(now..now);
             self.unread.entry(op.invocation.key.clone()).or_default().push(op.index);
         }
     }
 
-    /// The first time in the span of `origin` that a fault's period has, or else the span's start.
-    fn time(&self, origin: u64, faults: &[Range<u64>]) -> Option<u64> {
-        let span = self.spans.get(&origin)?.as_ref()?;
-        let next = faults.get(faults.partition_point(|fault| fault.end <= span.start));
-        Some(next.filter(|fault| span.contains(&fault.start)).map_or(span.start, |fault| fault.start))
+    fn of(&self, origin: Origin) -> Option<Range<u64>> {
+        let span = |index| self.until_read.get(&index)?.as_ref();
+        Some(span(origin.first)?.start..span(origin.last).map_or(u64::MAX, |last| last.end))
     }
 }
 
@@ -171,21 +175,25 @@ impl Onsets {
 const SAMPLE_EVERY: u64 = 10;
 
 impl Part {
-    /// The parts without and with faults of an anomaly with `total` findings, of which some arose at `times`. `samples` has
-    /// some of the starts of each part's operations, in order.
-    fn both(
-        times: &[u64],
+    /// The parts of an anomaly with `total` findings, of which some arose within `times`. `served` counts the operations without
+    /// and with faults, and `samples` has some of their starts, in order.
+    fn all(
+        times: &[Range<u64>],
         total: u64,
         served: [u64; 2],
         faults: &[Range<u64>],
         samples: &[Vec<u64>; 2],
-    ) -> [Self; 2] {
-        let mut parts = served.map(|operations| Self { operations, ..Self::default() });
+    ) -> [Self; 3] {
+        const LOAD_OF_PART: [usize; 3] = [0, 1, 0];
+        let mut parts = LOAD_OF_PART.map(|load| Self { operations: served[load], ..Self::default() });
         for time in times {
-            let (has_fault, start) = period(faults, *time);
+            let (has_fault, start) = period(faults, time.start);
             *parts[usize::from(has_fault)].incidents.entry(start).or_default() += 1;
+            if next_period(faults, time.start).is_none_or(|fault| fault.start > time.end.max(time.start)) {
+                *parts[2].incidents.entry(start).or_default() += 1;
+            }
         }
-        for (part, load) in parts.iter_mut().zip(samples) {
+        for (part, load) in parts.iter_mut().zip(LOAD_OF_PART.map(|load| &samples[load])) {
             let known: u64 = part.incidents.values().sum();
             part.findings = (u128::from(known) * u128::from(total) / times.len().max(1) as u128) as u64;
 
@@ -233,18 +241,22 @@ impl Tally {
 }
 
 impl Frequency {
+    fn of([without_faults, with_faults, between_faults]: [Tally; 3]) -> Self {
+        Self { without_faults, with_faults, between_faults }
+    }
+
+    fn parts(&self) -> [Tally; 3] {
+        [self.without_faults, self.with_faults, self.between_faults]
+    }
+
     /// Whether it has operations in each part in which a `later` run has findings, so that their rates can be compared.
     pub(super) fn covers(&self, later: &Self) -> bool {
-        let pairs = [(self.without_faults, later.without_faults), (self.with_faults, later.with_faults)];
-        pairs.iter().all(|(before, now)| before.operations > 0 || now.findings == 0)
+        self.parts().iter().zip(later.parts()).all(|(before, now)| before.operations > 0 || now.findings == 0)
     }
 
     /// The higher of two runs' rates, for each part. A gate must accept every run that was recorded.
     pub(super) fn or_higher(self, other: Self) -> Self {
-        Self {
-            without_faults: self.without_faults.or_higher(other.without_faults),
-            with_faults: self.with_faults.or_higher(other.with_faults),
-        }
+        Self::of(std::array::from_fn(|part| self.parts()[part].or_higher(other.parts()[part])))
     }
 }
 
@@ -254,9 +266,9 @@ fn chance(here: u64, there: u64, share: f64) -> f64 {
     distribution.zip(here.checked_sub(1)).map_or(1.0, |(distribution, fewer)| distribution.sf(fewer))
 }
 
-/// By name, the operation that each finding arose from, for the check that found the most.
-fn origins(evaluation: &Evaluation) -> BTreeMap<String, Vec<u64>> {
-    let mut most: BTreeMap<String, Vec<u64>> = BTreeMap::new();
+/// By name, the origin of each finding, for the check that found the most.
+fn origins(evaluation: &Evaluation) -> BTreeMap<String, Vec<Origin>> {
+    let mut most: BTreeMap<String, Vec<Origin>> = BTreeMap::new();
     for report in evaluation.reports.values() {
         let mut found = report.unlisted_origins.clone();
         for finding in &report.findings {
@@ -292,9 +304,14 @@ fn fault_periods(plan: &Plan) -> Vec<Range<u64>> {
     periods
 }
 
+/// The first of the faults' periods that ends after this time.
+fn next_period(faults: &[Range<u64>], ns: u64) -> Option<&Range<u64>> {
+    faults.get(faults.partition_point(|fault| fault.end <= ns))
+}
+
 /// Whether the period that contains this time has a fault, and when it starts.
 fn period(faults: &[Range<u64>], ns: u64) -> (bool, u64) {
-    match faults.get(faults.partition_point(|fault| fault.end <= ns)).filter(|fault| fault.contains(&ns)) {
+    match next_period(faults, ns).filter(|fault| fault.contains(&ns)) {
         Some(fault) => (true, fault.start),
         None => (false, ns - ns % SLOT_NS),
     }
@@ -312,12 +329,16 @@ mod tests {
 
     const SECOND: u64 = 1_000_000_000;
 
-    /// Findings at these times, in 30 s with 200 operations a second. Every third second has a fault.
-    fn run(times: &[u64]) -> Occurrences {
+    /// Findings that arose within these times, in 30 s with 200 operations a second. Every third second has a fault.
+    fn run_with(times: &[Range<u64>]) -> Occurrences {
         let faults = Vec::from_iter((0..10).map(|nth| (3 * nth + 2) * SECOND..(3 * nth + 3) * SECOND));
         let load = (0..600).map(|nth| nth * SECOND / 20).partition(|ns| !period(&faults, *ns).0);
-        let parts = Part::both(times, times.len() as u64, [4_000, 2_000], &faults, &load.into());
+        let parts = Part::all(times, times.len() as u64, [4_000, 2_000], &faults, &load.into());
         Occurrences([("a".to_owned(), parts)].into())
+    }
+
+    fn run(times: &[u64]) -> Occurrences {
+        run_with(&Vec::from_iter(times.iter().map(|time| *time..*time)))
     }
 
     fn has_risen(before: &[u64], now: &[u64]) -> bool {
@@ -372,15 +393,29 @@ mod tests {
     }
 
     #[test]
-    fn a_finding_belongs_to_a_fault_unless_its_key_was_read_before_that() {
-        let faults = [5 * SECOND..6 * SECOND, 8 * SECOND..9 * SECOND];
+    fn a_crash_that_loses_old_data_neither_hides_nor_is_hidden() {
+        let lost = |times: Vec<u64>, delay| Vec::from_iter(times.into_iter().map(|time| time..time + delay));
+        let few = lost(in_each_fault(2), 0);
+        let wiped = lost(spread(900, 0, 29 * SECOND), 3 * SECOND);
+        let dropped = lost(spread(900, 0, 29 * SECOND), SECOND / 100);
+        for (what, before, now, expected) in [
+            ("crashes now lose everything", &few, &wiped, true),
+            ("they always did", &wiped, &wiped, false),
+            ("as many writes are now dropped at once", &wiped, &dropped, true),
+            ("they always were", &dropped, &dropped, false),
+        ] {
+            let rise = run_with(now).rise("a", &run_with(before).frequency("a").unwrap());
+            assert_eq!(rise.is_some(), expected, "{what}");
+        }
+    }
+
+    #[test]
+    fn a_span_ends_with_the_next_read_of_its_key() {
         for (what, later, expected) in [
-            ("read before the fault", ["read", "a", "ok", "2"], 1),
-            ("read only after it", ["read", "a", "ok", "7"], 5),
-            ("read only after both", ["read", "a", "ok", "10"], 5),
-            ("a read that failed", ["read", "a", "fail", "2"], 5),
-            ("a read of another key", ["read", "b", "ok", "2"], 5),
-            ("a write", ["add", "a", "ok", "2"], 5),
+            ("a read", ["read", "a", "ok", "2"], 2),
+            ("a read that failed", ["read", "a", "fail", "2"], 11),
+            ("a read of another key", ["read", "b", "ok", "2"], 11),
+            ("a write", ["add", "a", "ok", "2"], 11),
         ] {
             let mut events: Vec<Event> = Vec::new();
             for [f, key, outcome, second] in [["add", "a", "ok", "1"], later, ["read", "a", "ok", "11"]] {
@@ -391,9 +426,10 @@ mod tests {
                     events.push(serde_json::from_str(&event.to_string()).unwrap());
                 }
             }
-            let mut onsets = Onsets::new([0].into_iter());
-            History::new(&events).unwrap().operations().iter().for_each(|op| onsets.add(op));
-            assert_eq!(onsets.time(0, &faults), Some(expected * SECOND), "{what}");
+            let origin = Origin { first: 0, last: 0 };
+            let mut spans = Spans::new([origin].iter());
+            History::new(&events).unwrap().operations().iter().for_each(|op| spans.add(op));
+            assert_eq!(spans.of(origin), Some(SECOND..expected * SECOND), "{what}");
         }
     }
 
