@@ -124,6 +124,10 @@ fn causal_counts_the_findings_that_it_does_not_prove() {
     let events = (0..30).fold(HistoryBuilder::new(), missed_cause).events();
     for allowed in [Some(&[][..]), None] {
         let evaluation = evaluate_with(&against("causal"), &events, allowed);
-        assert_eq!(evaluation.reports["causal"].stats["causality-violated"], 30);
+        let report = &evaluation.reports["causal"];
+        assert_eq!(report.stats["causality-violated"], 30);
+
+        let proved = report.findings.len() + report.unlisted_origins.values().map(Vec::len).sum::<usize>();
+        assert_eq!((proved, report.is_cut_short()), if allowed.is_some() { (10, true) } else { (30, false) });
     }
 }

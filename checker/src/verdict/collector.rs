@@ -14,6 +14,7 @@ use crate::collections::index_sort::IndexSort;
 use crate::finding::{Finding, Note, NoteKind, Op};
 use crate::history::Key;
 use crate::verdict::interim::Interim;
+use crate::verdict::naming_share::CUT_SHORT;
 use crate::verdict::summands::{Counted, Evidence, Points, Summands};
 use crate::verdict::{Report, Validity};
 
@@ -101,11 +102,16 @@ impl Findings {
         }
     }
 
-    /// If `KEPT` findings of this name exist already, counts one more and returns true. Otherwise returns false, and
+    /// If `built_max` findings of this name exist already, counts one more and returns true. Otherwise returns false, and
     /// the caller must add the finding.
     pub(crate) fn only_counts(&mut self, name: &str) -> bool {
         let full = self.counts.get_mut(name).filter(|count| **count >= self.built_max);
-        full.map(|count| *count += 1).is_some()
+        let Some(count) = full else { return false };
+        *count += 1;
+        if *count <= KEPT && !self.report.is_cut_short() {
+            self.report.unknown.push(CUT_SHORT.to_owned());
+        }
+        true
     }
 
     /// Lowers the limit of `add_with` and `only_counts` to `LISTED` if the last listed finding fails the run, since the causes of the

@@ -8,8 +8,8 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 
 use growler_checker::finding::Finding;
 use growler_checker::history::{Operation, Outcome};
-use growler_checker::verdict::Facet;
 use growler_checker::verdict::collector::KEPT as FINDINGS_KEPT;
+use growler_checker::verdict::{Facet, Report};
 use growler_plan::{FaultEntry, TOLD};
 
 use super::finding_context::SOON_NS;
@@ -95,7 +95,11 @@ fn wrong_responses(contents: &Contents<'_>, findings: &[&Finding]) -> Option<(BT
         indexes.extend(Some(all).filter(|all| all.len() as u64 == finding.count)?);
     }
 
-    let totals = contents.results.as_ref()?.totals();
+    let results = contents.results.as_ref()?;
+    if results.checks.values().any(Report::is_cut_short) {
+        return None;
+    }
+    let totals = results.totals();
     let has_name = |name: &str| findings.iter().any(|finding| finding.name() == name);
     if totals.iter().any(|(name, total)| has_name(name) && *total > FINDINGS_KEPT) {
         return None;

@@ -55,7 +55,7 @@ pub(super) fn lagging_reads(
 }
 
 /// Whether a brief search ends, with steps to spare, without explaining by lag the reads that complete by the position `until`.
-/// A search of the whole history would then fail too. False if the initial balances are unknown, since later reads may be the
+/// A search of the whole history is then unlikely to succeed. False if the initial balances are unknown, since later reads may be the
 /// better guide to them.
 pub(super) fn is_beyond_lag(problem: &Problem<'_>, until: usize, budget: &mut Budget) -> bool {
     let Some(origin) = known_origin(problem) else { return false };

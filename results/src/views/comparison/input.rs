@@ -178,9 +178,9 @@ impl Row {
         self.runs.iter().any(|run| run.is_conclusive)
     }
 
-    /// Whether it has anomalies, and may have others that no check reached.
+    /// Whether one of its runs has anomalies, and may have others that no check reached.
     pub(super) fn may_hide_anomalies(&self) -> bool {
-        !self.is_conclusive() && self.runs.iter().any(|run| !run.anomalies.is_empty())
+        self.runs.iter().any(|run| !run.is_conclusive && !run.anomalies.is_empty())
     }
 
     /// The workloads of this row and of `other`, if they differ.
