@@ -29,6 +29,7 @@ mod notes;
 mod record;
 mod revision;
 
+pub(crate) use case_set::check_patterns;
 pub use case_set::{expand_case_pattern, is_pattern};
 pub use changes::{Change, Changes};
 pub use digest::Digest;

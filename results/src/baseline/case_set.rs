@@ -7,8 +7,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use growler_checker::collections::collect_tree::CollectTree;
 use serde::de::Error;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use serde_json::Value;
 
-/// The most bytes that the patterns of a set may expand to. It is about fifty times the size of all fixed cases' ids.
+/// The most bytes that the patterns of a file may expand to. It is about fifty times the size of all fixed cases' ids.
 const BYTES_MAX: usize = 16 << 20;
 
 pub(super) fn serialize<S: Serializer>(ids: &BTreeSet<String>, serializer: S) -> Result<S::Ok, S::Error> {
@@ -24,9 +25,8 @@ pub(super) fn serialize<S: Serializer>(ids: &BTreeSet<String>, serializer: S) ->
 
 pub(super) fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<BTreeSet<String>, D::Error> {
     let mut ids = BTreeSet::new();
-    let mut room = BYTES_MAX;
     for pattern in Vec::<String>::deserialize(deserializer)? {
-        let expanded = expand(&pattern, &mut room);
+        let expanded = expand_case_pattern(&pattern);
         ids.extend(expanded.map_err(|why| D::Error::custom(format!("the pattern {pattern:?} {why}")))?);
     }
     Ok(ids)
@@ -67,24 +67,44 @@ fn braced(names: &[&str]) -> String {
 /// # Errors
 /// A phrase that completes the sentence "the pattern …", such as "names too many cases".
 pub fn expand_case_pattern(pattern: &str) -> Result<Vec<String>, &'static str> {
-    let mut room = BYTES_MAX;
-    expand(pattern, &mut room)
-}
-
-fn expand(pattern: &str, room: &mut usize) -> Result<Vec<String>, &'static str> {
+    if expanded_bytes(pattern)? > BYTES_MAX {
+        return Err("names too many cases");
+    }
     let mut ids = vec![String::new()];
-    for part in pattern.split('/') {
-        let names = alternatives(part.trim())?;
-        let mut longer = Vec::new();
-        for id in &ids {
-            for name in &names {
-                *room = room.checked_sub(id.len() + name.len()).ok_or("names too many cases")?;
-                longer.push(if id.is_empty() { (*name).to_owned() } else { format!("{id}/{name}") });
-            }
-        }
-        ids = longer;
+    for (position, part) in pattern.split('/').enumerate() {
+        let (names, slash) = (alternatives(part.trim())?, if position == 0 { "" } else { "/" });
+        ids = ids.iter().flat_map(|id| names.iter().map(move |name| format!("{id}{slash}{name}"))).collect();
     }
     Ok(ids)
+}
+
+/// Fails if all the patterns in a file together name too many cases. It expands none of them.
+pub(crate) fn check_patterns(file: &Value) -> Result<(), String> {
+    fn bytes(value: &Value) -> usize {
+        match value {
+            Value::String(text) if text.contains('{') => expanded_bytes(text).unwrap_or(0),
+            Value::Array(items) => items.iter().map(bytes).fold(0, usize::saturating_add),
+            Value::Object(members) => members.values().map(bytes).fold(0, usize::saturating_add),
+            _ => 0,
+        }
+    }
+    if bytes(file) > BYTES_MAX {
+        return Err(format!("it names too many cases: they exceed the limit of {} MiB", BYTES_MAX >> 20));
+    }
+    Ok(())
+}
+
+/// The bytes that expanding a pattern writes, including the shorter ids on the way.
+fn expanded_bytes(pattern: &str) -> Result<usize, &'static str> {
+    let (mut count, mut bytes, mut written) = (1_usize, 0_usize, 0_usize);
+    for part in pattern.split('/') {
+        let names = alternatives(part.trim())?;
+        let added = names.iter().map(|name| name.len()).sum::<usize>().saturating_mul(count);
+        bytes = bytes.saturating_mul(names.len()).saturating_add(added);
+        count = count.saturating_mul(names.len());
+        written = written.saturating_add(bytes);
+    }
+    Ok(written)
 }
 
 fn alternatives(part: &str) -> Result<Vec<&str>, &'static str> {

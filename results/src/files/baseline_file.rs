@@ -10,7 +10,7 @@ use serde_json::Value;
 
 use super::run::{RunError, io_error, read_json, real, replace_file};
 use super::schema::Versioned;
-use crate::baseline::Record;
+use crate::baseline::{Record, check_patterns};
 
 /// A baseline: the recorded results of one system, including its known failures.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -63,8 +63,11 @@ impl BaselineFile {
     /// Reads a baseline, or the one in an `audit.json`. None if there is no such file.
     ///
     /// # Errors
-    /// Those of [`read_json`].
+    /// Those of [`read_json`]. [`RunError::TooLarge`] also if it names too many cases.
     pub fn read(path: &Path) -> Result<Option<Self>, RunError> {
+        check_patterns(&read_json(path)?.unwrap_or_default())
+            .map_err(|reason| RunError::TooLarge { path: path.to_owned(), reason })?;
+
         let mut file: Option<Self> = read_json(path)?;
         if let Some(file) = &mut file {
             file.others.remove("schema");

@@ -57,12 +57,15 @@ fn concurrent_updates_lose_nothing_and_leave_no_other_file() {
 fn a_file_that_cannot_be_read_is_not_overwritten() {
     let file = tempfile::NamedTempFile::new().unwrap();
     let skipping = |pattern: &str| json!({"workloads": {"api": {"skip": [pattern]}}}).to_string();
+    let half = ["{a,b}"; 18].join("/");
     for (text, why) in [
         (json!({"name": "a package"}).to_string(), "missing field `workloads`"),
         (json!({"schema": 2}).to_string(), "update growler"),
         ("{\n<<<<<<< HEAD".to_owned(), "line 2"),
         (skipping("a/{b,c"), "between its slashes"),
         (skipping(&["{a,b}"; 40].join("/")), "too many cases"),
+        // Each of these is within the limit.
+        (json!({"workloads": {"api": {"skip": [half], "recorded": [half]}}}).to_string(), "too many cases"),
     ] {
         fs::write(&file, &text).unwrap();
         let error = BaselineFile::update(file.path(), |_| ()).unwrap_err().to_string();

@@ -15,10 +15,13 @@ use crate::files::run::{RunError, read_json};
 /// # Errors
 /// Those of [`BaselineFile::read`].
 pub fn read_as_baseline(path: &Path) -> Result<Option<BaselineFile>, RunError> {
-    BaselineFile::read(path).or_else(|error| {
-        let audit = read_json::<Audit>(path).ok().flatten();
-        audit.and_then(Audit::into_baseline).map(Some).ok_or(error)
-    })
+    match BaselineFile::read(path) {
+        Err(error @ RunError::Malformed { .. }) => {
+            let audit = read_json::<Audit>(path).ok().flatten();
+            audit.and_then(Audit::into_baseline).map(Some).ok_or(error)
+        }
+        other => other,
+    }
 }
 
 impl Audit {
