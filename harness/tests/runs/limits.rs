@@ -133,7 +133,8 @@ fn an_output_replaces_neither_a_pipe_nor_a_link() {
     assert_eq!(fs::read_to_string(path("target")).unwrap().lines().count(), 4);
 
     let mut captured = File::create_new(path("captured")).unwrap();
-    let words = "export history --format jsonl --out /dev/fd/1";
+    std::os::unix::fs::symlink("/dev/fd/1", path("stdout")).unwrap();
+    let words = "export history --format jsonl --out stdout";
     assert_eq!(outcome(directory.path(), words, captured.try_clone().unwrap()).0, 0);
     assert_eq!(std::io::read_to_string(&mut captured).unwrap().lines().count(), 4);
 }

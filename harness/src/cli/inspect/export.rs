@@ -177,9 +177,7 @@ fn to_file(path: &Path, export: Export<'_>) -> Result<Exported, CommandError> {
         out.flush()?;
         Ok(exported)
     };
-    // `/dev/stdout` may be a link to a file, but its reader holds that file open and would miss a replacement.
-    let is_descriptor = path.starts_with("/dev") || path.starts_with("/proc");
-    let target = path.canonicalize().ok().filter(|_| !is_descriptor);
+    let target = path.canonicalize().ok().filter(|_| !names_descriptor(path));
     let path = target.as_deref().unwrap_or(path);
     let written = (|| {
         if fs::symlink_metadata(path).is_ok_and(|found| !found.is_file()) {
@@ -192,6 +190,16 @@ fn to_file(path: &Path, export: Export<'_>) -> Result<Exported, CommandError> {
         Ok(exported)
     })();
     sorted(written, &shown)
+}
+
+/// Whether `path` leads to an open file, as `/dev/stdout` does. That file's reader would miss a replacement.
+fn names_descriptor(path: &Path) -> bool {
+    let directory = |link: &Path| Path::new(".").join(link).parent().map(Path::to_owned);
+    // The system follows at most 40 links.
+    std::iter::successors(Some(path.to_owned()), |link| Some(directory(link)?.join(link.read_link().ok()?)))
+        .take(40)
+        .filter_map(|link| directory(&link)?.canonicalize().ok())
+        .any(|directory| directory.starts_with("/proc") || directory == Path::new("/dev/fd"))
 }
 
 /// Classifies an export's error: a wrong path or option is a usage error, and any other I/O error is one of the environment.
