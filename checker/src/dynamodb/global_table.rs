@@ -87,7 +87,7 @@ impl Check for GlobalTable {
             let failed: Vec<_> =
                 all.iter().filter(|access| access.operation.outcome() == Outcome::Fail).copied().collect();
             left.lend(steps, |share| {
-                reversals::check(key, &accesses, &failed, share, interim, &mut findings)
+                reversals::check(key, &accesses, &failed, share, interim, &mut findings);
             });
             if accesses.iter().any(|access| access.is_write) {
                 written += 1;
