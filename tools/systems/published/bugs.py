@@ -42,7 +42,7 @@ class Bug:
     symptoms: tuple[str, ...]
     # Where other faults have the same symptoms, this one must have been injected too.
     trigger: str = ""
-    # Where other defects have the same symptoms, a client must have received this error too, or a node logged it.
+    # Where other defects have the same symptoms, the run's results must quote this error too, or a node must have logged it.
     error: str = ""
     # What a reader must know to trust a finding.
     caveat: str = ""

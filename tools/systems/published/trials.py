@@ -31,7 +31,8 @@ class Outcome:
     directory: Path
 
     def has_error(self, text: str) -> bool:
-        files = [self.directory / "history.jsonl", *self.directory.glob("nodes/*/node.log")]
+        # The history does not count: a healthy system also returns such an error now and then.
+        files = [self.directory / "results.json", *self.directory.glob("nodes/*/node.log")]
         return any(text in file.read_text(errors="replace") for file in files)
 
     def __str__(self) -> str:
