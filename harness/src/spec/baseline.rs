@@ -95,8 +95,9 @@ impl BaselineOptions {
         }
     }
 
-    pub(super) fn gate(&self, workload: &str) -> anyhow::Result<Option<Gate>> {
-        let Some((mut file, path)) = self.read()?.zip(self.baseline.as_ref()) else { return Ok(None) };
+    /// The gate of one workload. `file` comes from [`Self::read`], which a run calls once, since the file may be a pipe.
+    pub(super) fn gate(&self, file: Option<&BaselineFile>, workload: &str) -> anyhow::Result<Option<Gate>> {
+        let Some((file, path)) = file.zip(self.baseline.as_ref()) else { return Ok(None) };
 
         let lacks_cases = file.workloads.get(API).is_some_and(|record| record.recorded.is_empty());
         if workload == API && lacks_cases {
@@ -112,7 +113,7 @@ impl BaselineOptions {
             }
         }
 
-        let stored = file.workloads.remove(workload);
+        let stored = file.workloads.get(workload).cloned();
         let mut gate = Gate::new(path.display().to_string(), workload, stored, &sweep_of(workload));
         gate.update = self.baseline_update;
         Ok(Some(gate))

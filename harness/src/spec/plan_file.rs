@@ -19,7 +19,7 @@ use serde::Deserialize;
 use serde_json::Value;
 
 use super::cluster::needs;
-use super::hint::proposal;
+use super::hint::{proposal, with_advice_if_history};
 use super::names::What;
 use super::options::{PLAN_RANDOM, PLAN_SCENARIOS};
 use super::target::Target;
@@ -45,6 +45,10 @@ pub(super) struct PlanFile {
 
 impl PlanFile {
     pub(super) fn read(path: &Path) -> anyhow::Result<Self> {
+        Self::parse(path).map_err(|e| with_advice_if_history(path, e))
+    }
+
+    fn parse(path: &Path) -> anyhow::Result<Self> {
         let is_name = path.extension().is_none() && path.components().count() == 1 && !path.exists();
         if is_name && let Some(name) = path.to_str() {
             let planners = [PLAN_SCENARIOS, PLAN_RANDOM];

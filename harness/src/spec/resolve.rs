@@ -24,7 +24,6 @@ use growler_workloads::descriptor::Descriptor;
 
 use self::fault_kinds::{check_combination, find_faults, possible};
 use super::client::{self, UserClient};
-use super::hint::with_advice_if_history;
 use super::plan_file::PlanFile;
 use super::{
     ClusterFile, Endpoints, Faults, Load, Restores, Scenarios, Seeds, Store, Target, TestOptions, TestSpec,
@@ -70,8 +69,7 @@ fn resolve(options: &TestOptions, linked: Option<&Linked>) -> anyhow::Result<Tes
     // Find the wanted kinds of fault: those of a plan file or a recipe, else those of `--faults` or the default ones.
     let recipe = options.plan.as_deref().and_then(find_recipe);
     let fixed = fixed_plan(options)?;
-    let read = |path| PlanFile::read(path).map_err(|e| with_advice_if_history(path, e));
-    let file = fixed.filter(|_| recipe.is_none()).map(read).transpose()?;
+    let file = fixed.filter(|_| recipe.is_none()).map(PlanFile::read).transpose()?;
     let main_start_ns = file.as_ref().and_then(|file| file.main_start_ns);
     let mut warnings = file.as_ref().map(|file| file.warnings.clone()).unwrap_or_default();
     let wanted = match (&file, recipe) {
@@ -101,7 +99,8 @@ fn resolve(options: &TestOptions, linked: Option<&Linked>) -> anyhow::Result<Tes
     let timeout = options.timeout_or_default(!kinds.is_empty());
     let window = options.fault_window.unwrap_or_else(|| fault_window(&target, timeout));
     let maintenance = maintenance::select_for(options, target.cluster(), !kinds.is_empty())?;
-    let mut baseline = options.known.gate(workload.name)?;
+    let known = options.known.read()?;
+    let mut baseline = options.known.gate(known.as_ref(), workload.name)?;
     let recovery = options.recovery.unwrap_or_else(|| target.default_recovery());
     let mut spec = TestSpec {
         cases: cases::case_plan(options, baseline.as_mut(), !kinds.is_empty(), target.is_ours())?,
@@ -136,7 +135,7 @@ fn resolve(options: &TestOptions, linked: Option<&Linked>) -> anyhow::Result<Tes
         external_model: None,
     };
     settle_faults(&mut spec)?;
-    spec.workloads = companions::choose(&spec, linked)?;
+    spec.workloads = companions::choose(&spec, known.as_ref(), linked)?;
     Ok(spec)
 }
 

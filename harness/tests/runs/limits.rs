@@ -1,10 +1,11 @@
 //! The limits of inputs (`docs/reference/limits.md`), and results that cannot be written.
 
 use std::fs::{self, File};
+use std::io::Write;
 use std::path::Path;
 use std::process::Stdio;
 
-use crate::support::{code, growler, stderr};
+use crate::support::{code, growler, stderr, stdout};
 
 const HISTORY: &str = r#"{"process":0,"type":"invoke","f":"write","value":1}
 {"process":0,"type":"ok","f":"write","value":1}
@@ -55,6 +56,17 @@ fn a_file_beyond_its_limit_is_rejected_unread() {
     for option in ["--plan", "--cluster"] {
         assert_rejected(directory.path(), &format!("test {option} h.jsonl"), "`growler check h.jsonl`");
     }
+}
+
+#[test]
+fn a_baseline_from_a_pipe_serves_every_workload() {
+    let (reader, mut writer) = std::io::pipe().unwrap();
+    writer.write_all(br#"{"workloads": {}}"#).unwrap();
+    drop(writer);
+
+    let output = growler(&["test", "--dry-run", "--baseline", "/dev/stdin"]).stdin(reader).output().unwrap();
+    assert_eq!(code(output.status), 0, "{}", stderr(&output));
+    assert!(stdout(&output).contains("set (eventual)"), "{}", stdout(&output));
 }
 
 #[test]

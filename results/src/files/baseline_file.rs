@@ -8,7 +8,7 @@ use std::path::Path;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use super::run::{RunError, io_error, read_json, real, replace_file};
+use super::run::{RunError, io_error, json_text, parse_json, read_json, real, replace_file};
 use super::schema::Versioned;
 use crate::baseline::{Record, check_patterns};
 
@@ -65,14 +65,13 @@ impl BaselineFile {
     /// # Errors
     /// Those of [`read_json`]. [`RunError::TooLarge`] also if it names too many cases.
     pub fn read(path: &Path) -> Result<Option<Self>, RunError> {
-        check_patterns(&read_json(path)?.unwrap_or_default())
+        let Some(text) = json_text(path)? else { return Ok(None) };
+        check_patterns(&parse_json(path, &text)?)
             .map_err(|reason| RunError::TooLarge { path: path.to_owned(), reason })?;
 
-        let mut file: Option<Self> = read_json(path)?;
-        if let Some(file) = &mut file {
-            file.others.remove("schema");
-        }
-        Ok(file)
+        let mut file: Self = parse_json(path, &text)?;
+        file.others.remove("schema");
+        Ok(Some(file))
     }
 
     /// Whether the file is an `audit.json`, which must not be updated.

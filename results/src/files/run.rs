@@ -305,21 +305,30 @@ impl RunFolder {
 /// [`RunError::Io`] when it cannot be read, [`RunError::Newer`] when only a newer growler can read it,
 /// [`RunError::TooLarge`] when it exceeds the size limit, [`RunError::Malformed`] when it is not valid.
 pub fn read_json<T: DeserializeOwned>(path: &Path) -> Result<Option<T>, RunError> {
-    let malformed = |reason| RunError::Malformed { path: path.to_owned(), reason };
-    let text = match read_json_text(path) {
-        Ok(text) => text,
-        Err(e) if e.kind() == io::ErrorKind::NotFound => return Ok(None),
-        Err(e) if e.kind() == io::ErrorKind::InvalidData => return Err(malformed(e.to_string())),
-        Err(source) if source.kind() == io::ErrorKind::FileTooLarge => {
-            return Err(RunError::TooLarge { path: path.to_owned(), reason: source.to_string() });
+    json_text(path)?.map(|text| parse_json(path, &text)).transpose()
+}
+
+/// The first half of [`read_json`], for a caller that parses the text twice. A pipe can be read only once.
+pub(super) fn json_text(path: &Path) -> Result<Option<String>, RunError> {
+    read_json_text(path).map(Some).or_else(|error| {
+        let reason = error.to_string();
+        match error.kind() {
+            io::ErrorKind::NotFound => Ok(None),
+            io::ErrorKind::InvalidData => Err(RunError::Malformed { path: path.to_owned(), reason }),
+            io::ErrorKind::FileTooLarge => Err(RunError::TooLarge { path: path.to_owned(), reason }),
+            _ => Err(io_error("read", path)(error)),
         }
-        Err(e) => return Err(io_error("read", path)(e)),
-    };
-    let bytes = text.as_bytes();
-    if let Some(schema) = too_new(bytes).map_err(|e| malformed(e.to_string()))? {
+    })
+}
+
+/// The second half of [`read_json`].
+pub(super) fn parse_json<T: DeserializeOwned>(path: &Path, text: &str) -> Result<T, RunError> {
+    let malformed =
+        |e: serde_json::Error| RunError::Malformed { path: path.to_owned(), reason: e.to_string() };
+    if let Some(schema) = too_new(text.as_bytes()).map_err(malformed)? {
         return Err(RunError::Newer { path: path.to_owned(), schema });
     }
-    serde_json::from_slice(bytes).map(Some).map_err(|e| malformed(e.to_string()))
+    serde_json::from_slice(text.as_bytes()).map_err(malformed)
 }
 
 /// The length of the longest path that a file system accepts.

@@ -5,6 +5,7 @@
 use anyhow::{Context, bail, ensure};
 use growler_nemesis::fault::properties::Property;
 use growler_results::analysis::performance::Metric;
+use growler_results::files::baseline_file::BaselineFile;
 use growler_results::verdict::{Choice, Limitation, Omission};
 use itertools::Itertools;
 
@@ -16,7 +17,11 @@ use crate::spec::{Companion, TestSpec, Workloads};
 pub(crate) const DEFAULT_COMPANIONS: [&str; 4] = ["cas-register", "list-append", "bank", "set"];
 
 /// The other workloads of a run whose lead has this spec.
-pub(super) fn choose(lead: &TestSpec, linked: Option<&Linked>) -> anyhow::Result<Workloads> {
+pub(super) fn choose(
+    lead: &TestSpec,
+    known: Option<&BaselineFile>,
+    linked: Option<&Linked>,
+) -> anyhow::Result<Workloads> {
     let options = &lead.options;
     if let Some(name) = options.workload.iter().chain(&options.optional_workloads).duplicates().next() {
         bail!("--workload names {name} twice");
@@ -26,17 +31,17 @@ pub(super) fn choose(lead: &TestSpec, linked: Option<&Linked>) -> anyhow::Result
     let mut workloads = Workloads { is_default, ..Workloads::default() };
 
     for name in options.workload.iter().skip(1) {
-        let companion = companion(lead, name, Choice::Named, linked);
+        let companion = companion(lead, name, Choice::Named, known, linked);
         workloads
             .companions
             .push(companion.with_context(|| format!("--workload {}", options.workload.join(",")))?);
     }
     for name in &options.optional_workloads {
-        workloads.companions.push(companion(lead, name, Choice::Default, linked)?);
+        workloads.companions.push(companion(lead, name, Choice::Default, known, linked)?);
     }
     for name in DEFAULT_COMPANIONS.into_iter().filter(|_| is_default && options.optional_workloads.is_empty())
     {
-        match companion(lead, name, Choice::Default, linked) {
+        match companion(lead, name, Choice::Default, known, linked) {
             Ok(companion) => workloads.companions.push(companion),
             Err(error) => {
                 let (limitation, why) = (Limitation::Untestable, format!("{error:#}"));
@@ -53,6 +58,7 @@ fn companion(
     lead: &TestSpec,
     name: &str,
     choice: Choice,
+    known: Option<&BaselineFile>,
     linked: Option<&Linked>,
 ) -> anyhow::Result<Companion> {
     let TestSpec { options, target, client, faults, .. } = lead;
@@ -69,7 +75,7 @@ fn companion(
 
     let promise = find_promise(options, workload, target, &faults.kinds, client.is_some())?;
     options.bounds.check(workload.model, &promise, workload.lags)?;
-    Ok(Companion { workload, promise, baseline: options.known.gate(name)?, choice })
+    Ok(Companion { workload, promise, baseline: options.known.gate(known, name)?, choice })
 }
 
 /// Fails if an option needs the whole load for the lead.
