@@ -39,7 +39,8 @@ const SUITE: &str = r#"
     [[test]]
     name = "leader"
     measure = ["dynamodb-region"]
-    options = { faults = "partition", time = "6s" }
+    # Long enough for a transfer of the bank to succeed on a busy machine.
+    options = { faults = "partition", time = "20s" }
     [[test]]
     name = "quorum"
     # Small and patient, so that the recovery probes do not overload a busy machine.

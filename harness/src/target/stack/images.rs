@@ -167,6 +167,16 @@ mod tests {
     use super::*;
 
     #[test]
+    fn a_dockerfile_is_read_up_to_its_limit() {
+        let context = tempfile::tempdir().unwrap();
+        let file = std::fs::File::create(context.path().join("Dockerfile")).unwrap();
+        for (bytes, is_read) in [(4 << 20, true), (1 << 36, false)] {
+            file.set_len(bytes).unwrap();
+            assert_eq!(read_dockerfile(&json!({"context": context.path()})).is_some(), is_read);
+        }
+    }
+
+    #[test]
     fn every_spelling_of_a_built_image_leads_to_the_new_build() {
         let cases = [
             (Some("db"), "db:latest", true),
