@@ -21,10 +21,12 @@ const ENGINE: &str = "GROWLER_TEST_DOCKER";
 const NODE_SCRIPT: &str = "exec python3 /app/server.py --name $1 --data /data --client-port 8000 \
                            --member first 7000 --member n2 7000 --member n3 7000";
 
-/// The tutorial's server without its bug, and with host names in place of loopback.
+/// The tutorial's server without its bug, and with host names in place of loopback. It does not sync, since a stack gets no
+/// power loss, and a node responds to nothing while it waits for a busy disk.
 fn server() -> String {
     let changes = [
         ("MAJORITY - 1", "MAJORITY"),
+        ("os.fsync(descriptor)", "pass"),
         ("Member(int(port))", "Member((name, int(port)))"),
         ("open_connection(\"127.0.0.1\", self.port)", "open_connection(*self.port)"),
         ("members[node.name].port", "members[node.name].port[1]"),

@@ -40,13 +40,16 @@ pub(crate) struct Retrier<'a> {
     began: Moment,
     /// Since when obstacles count.
     renewed: Mutex<Moment>,
+    /// Since when a lack of responses counts.
+    last_response: Mutex<Moment>,
     rejections: RejectionCount,
 }
 
 impl<'a> Retrier<'a> {
     pub(crate) fn new(client: &'a Client, workload: &'static str) -> Self {
         let began = Moment::now();
-        Self { client, workload, began, renewed: Mutex::new(began), rejections: RejectionCount::default() }
+        let (renewed, last_response) = (Mutex::new(began), Mutex::new(began));
+        Self { client, workload, began, renewed, last_response, rejections: RejectionCount::default() }
     }
 
     /// For one request, whose first rejection is final. It is one of so many that pauses would add up.
@@ -62,6 +65,7 @@ impl<'a> Retrier<'a> {
     /// The system has shown that it is at work, so the next obstacle gets its full time and all its tries.
     pub(crate) fn renew(&self) {
         *self.renewed.lock() = Moment::now();
+        *self.last_response.lock() = Moment::now();
         self.rejections.restart();
     }
 
@@ -134,7 +138,13 @@ impl<'a> Retrier<'a> {
             Obstacle::NotYet => PATIENCE,
             Obstacle::Refusal => return Err(SetUpError::Refused { endpoint, operation, reason }),
         };
-        if self.renewed.lock().elapsed() >= patience {
+        let since = if matches!(obstacle, Obstacle::NotYet) {
+            *self.last_response.lock() = Moment::now();
+            *self.renewed.lock()
+        } else {
+            *self.last_response.lock()
+        };
+        if since.elapsed() >= patience {
             return Err(match obstacle {
                 Obstacle::NotYet => SetUpError::NotReady { endpoint, operation, patience, reason },
                 Obstacle::Malformed => SetUpError::NotUnderstood { endpoint, reason },
@@ -270,5 +280,23 @@ mod tests {
         assert!(!is_served_after(&retrier, TRIES).await);
 
         assert!(!is_served_after(&Retrier::new(&client, "w").without_repeating_rejections(), 1).await);
+    }
+
+    #[tokio::test]
+    async fn silence_counts_from_the_last_response_and_unreadiness_from_the_beginning() {
+        const BUSY: &str = "ThrottlingException";
+        let client = client();
+        // How many seconds have passed, the failures that follow, and whether the last of them is retried.
+        let cases = [(15, &["timeout"][..], false), (15, &[BUSY, "timeout"], true), (60, &[BUSY], false)];
+        for (seconds, errors, is_retried) in cases {
+            let began = Moment::of(std::time::Instant::now() - Duration::from_secs(seconds));
+            let (renewed, last_response) = (Mutex::new(began), Mutex::new(began));
+            let retrier = Retrier { renewed, last_response, ..Retrier::new(&client, "w") };
+            let mut last = Ok(());
+            for error in errors {
+                last = retrier.give_up_or_wait(0, "PutItem", Failure::new(*error, "")).await;
+            }
+            assert_eq!(last.is_ok(), is_retried, "{errors:?} after {seconds} s: {last:?}");
+        }
     }
 }
