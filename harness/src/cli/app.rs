@@ -79,8 +79,8 @@ impl AppCommand {
 
         let allowed =
             self.allow.iter().map(|text| Allowance::parse(text)).collect::<anyhow::Result<_>>().usage()?;
-        self.baseline.warn_of_unknown_keys();
         let known = self.baseline.read().usage()?;
+        self.baseline.warn_of_unknown_keys();
         let is_update = self.baseline.baseline_update;
 
         let mut kinds = kinds(&self.deviations).usage()?;

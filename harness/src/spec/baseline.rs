@@ -83,7 +83,8 @@ impl BaselineOptions {
         }
     }
 
-    /// Warns of keys that are probably mistyped. A file that cannot be read is reported elsewhere.
+    /// Warns of keys that are probably mistyped. Call it after [`Self::read`], which reports an unreadable file, and must be the
+    /// first to read a pipe.
     pub(crate) fn warn_of_unknown_keys(&self) {
         let Some(path) = &self.baseline else { return };
         let Ok(Some(file)) = BaselineFile::read(path) else { return };

@@ -3,7 +3,7 @@
 use std::fs::{self, File};
 use std::io::Write;
 use std::path::Path;
-use std::process::Stdio;
+use std::process::{Output, Stdio};
 
 use crate::support::{code, growler, stderr, stdout};
 
@@ -58,15 +58,26 @@ fn a_file_beyond_its_limit_is_rejected_unread() {
     }
 }
 
-#[test]
-fn a_baseline_from_a_pipe_serves_every_workload() {
+fn with_piped_baseline(command: &str, rest: &[&str]) -> Output {
     let (reader, mut writer) = std::io::pipe().unwrap();
     writer.write_all(br#"{"workloads": {}}"#).unwrap();
     drop(writer);
+    growler(&[command, "--baseline", "/dev/stdin"]).args(rest).stdin(reader).output().unwrap()
+}
 
-    let output = growler(&["test", "--dry-run", "--baseline", "/dev/stdin"]).stdin(reader).output().unwrap();
+#[test]
+fn a_baseline_from_a_pipe_serves_every_workload() {
+    let output = with_piped_baseline("test", &["--dry-run"]);
     assert_eq!(code(output.status), 0, "{}", stderr(&output));
     assert!(stdout(&output).contains("set (eventual)"), "{}", stdout(&output));
+}
+
+#[test]
+fn a_baseline_from_a_pipe_serves_an_application() {
+    let out = tempfile::tempdir().unwrap();
+    let output = with_piped_baseline("app", &["--out", out.path().to_str().unwrap(), "--", "true"]);
+    // The application sends no request, so its test is vacuous.
+    assert_eq!(code(output.status), 3, "{}", stderr(&output));
 }
 
 #[test]
