@@ -25,6 +25,12 @@ pub(crate) const LISTED: u64 = 10;
 /// counted.
 pub const KEPT: u64 = 1_000;
 
+/// Whether the `nth` finding of a name is built only for its origin, which then stands for those that were counted since the
+/// previous one. There are 32 of these each time the count doubles.
+fn is_sampled(nth: u64) -> bool {
+    nth > KEPT && nth.is_multiple_of(nth.next_power_of_two() / 64)
+}
+
 /// How many reasons for an unknown result a report lists.
 pub(crate) const REASONS: usize = 10;
 
@@ -63,7 +69,7 @@ impl Findings {
 
     /// Adds a finding. One with the name, key and operation at fault (`cause`) of an earlier one is merged into that one,
     /// unless the collector is `unmerged`. The first `LISTED` of a name are listed, and so is any with a new combination of
-    /// general names. Further ones are kept unlisted up to `KEPT`, and beyond that only counted.
+    /// general names. Further ones are kept unlisted up to `KEPT`, and beyond that only their origins are.
     pub(crate) fn add(&mut self, finding: Finding) {
         let cause = finding
             .cause
@@ -85,6 +91,9 @@ impl Findings {
             self.report.findings.push(finding);
         } else if *count <= KEPT {
             self.report.unlisted.push(finding);
+        } else if let Some(origin) = finding.origin() {
+            let origins = self.report.unlisted_origins.entry(finding.name().to_owned()).or_default();
+            origins.resize((*count - KEPT) as usize, origin);
         }
     }
 
@@ -94,19 +103,21 @@ impl Findings {
         self.report.findings.push(finding);
     }
 
-    /// Like `add`, but once `KEPT` findings of this `name` exist, only counts one more and does not call `finding`. Past that
-    /// limit nothing is merged, so the caller must know that the finding's cause is new.
+    /// Like `add`, but once `KEPT` findings of this `name` exist, calls `finding` only for a sample, and counts the others. Those
+    /// are not merged, so the caller must know that the finding's cause is new.
     pub(crate) fn add_with(&mut self, name: &str, finding: impl FnOnce() -> Finding) {
         if !self.only_counts(name) {
             self.add(finding());
         }
     }
 
-    /// If `built_max` findings of this name exist already, counts one more and returns true. Otherwise returns false, and
-    /// the caller must add the finding.
+    /// If `built_max` findings of this name exist already, and the next is not sampled, counts it and returns true. Otherwise
+    /// returns false, and the caller must add the finding.
     pub(crate) fn only_counts(&mut self, name: &str) -> bool {
-        let full = self.counts.get_mut(name).filter(|count| **count >= self.built_max);
-        let Some(count) = full else { return false };
+        let is_built = |nth| nth <= self.built_max || (self.built_max == KEPT && is_sampled(nth));
+        let Some(count) = self.counts.get_mut(name).filter(|count| !is_built(**count + 1)) else {
+            return false;
+        };
         *count += 1;
         if *count <= KEPT && !self.report.is_cut_short() {
             self.report.unknown.push(CUT_SHORT.to_owned());
@@ -276,6 +287,28 @@ mod tests {
         doubt.undecided("out of budget".to_owned());
         assert_eq!(doubt.report().valid, Validity::Unknown);
         assert_eq!(Findings::new().report().valid, Validity::Valid);
+    }
+
+    #[test]
+    fn a_small_sample_tells_when_the_counted_findings_arose() {
+        const EACH: u64 = 500;
+        let (mut findings, mut built) = (Findings::new(), 0);
+        for nth in 0..10 * EACH {
+            findings.add_with("diverged", || {
+                built += 1;
+                diverged(vec![nth / EACH])
+            });
+        }
+        let report = findings.report();
+        assert_eq!(report.stats["diverged"], 10 * EACH);
+        assert!(built < KEPT + 100, "{built}");
+
+        let kept = report.findings.iter().chain(&report.unlisted).filter_map(Finding::origin);
+        let origins = Vec::from_iter(kept.chain(report.unlisted_origins["diverged"].iter().copied()));
+        for incident in 0..10 {
+            let count = origins.iter().filter(|origin| origin.first == incident).count() as u64;
+            assert!(count.abs_diff(EACH) <= 128, "{count} findings in incident {incident}");
+        }
     }
 
     #[test]

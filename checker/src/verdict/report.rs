@@ -21,7 +21,8 @@ pub struct Report {
     /// Findings beyond the limit of the list. They are diagnosed and counted, and one is listed only if no listed
     /// finding has its `FindingClass`, for example because its diagnosis gave it a new name.
     pub unlisted: Vec<Finding>,
-    /// By name, the [`Finding::origin`] of each finding that was built and is not listed. No file stores them.
+    /// By name, the [`Finding::origin`] of each finding that is not listed. One that was only counted has that of a later finding,
+    /// or none. No file stores them.
     pub unlisted_origins: BTreeMap<String, Vec<Origin>>,
     /// By name, the number of findings that were counted but not diagnosed, while all diagnosed ones of that name got a
     /// more specific name. Their causes are unknown.

@@ -5,6 +5,7 @@
 //!
 //! A finding counts with the period of its origin, such as the write that was lost. One crash can lose the writes of every period, and
 //! those losses could hide a new bug that needs no fault. So a third part counts only the findings that had shown before the next fault.
+//! A final read only reveals what happened earlier, so a finding whose origin is one counts with the last write of its key.
 //!
 //! A rise in one part fails the gate only if it has all of these:
 //!
@@ -99,8 +100,7 @@ impl Occurrences {
         operations.each_chunk(&mut |chunk| {
             for op in chunk {
                 spans.add(op);
-                // Final reads and checkpoints only reveal what happened before them.
-                if op.outcome() == Outcome::Ok && !op.is_marked_final() && !op.is_provisional() {
+                if op.outcome() == Outcome::Ok && is_load(op) {
                     let part = usize::from(period(&faults, op.start_ns()).0);
                     served[part] += 1;
                     samples[part].extend(served[part].is_multiple_of(SAMPLE_EVERY).then(|| op.start_ns()));
@@ -137,31 +137,41 @@ impl Occurrences {
     }
 }
 
+/// False for final reads and checkpoints, which only reveal what happened before them.
+fn is_load(op: &Operation<'_>) -> bool {
+    !op.is_marked_final() && !op.is_provisional()
+}
+
 /// Finds the time in which each finding arose.
 struct Spans {
     /// For each operation of an [`Origin`], by index: from its start to that of the next read of its key. Empty if none follows.
     until_read: BTreeMap<u64, Option<Range<u64>>>,
     /// Those operations that no read has followed yet, by key.
     unread: BTreeMap<Option<Key>, Vec<u64>>,
+    /// The start of each key's latest operation that succeeded and is no read.
+    last_writes: BTreeMap<Option<Key>, u64>,
 }
 
 impl Spans {
     fn new<'o>(origins: impl Iterator<Item = &'o Origin>) -> Self {
         let until_read = origins.flat_map(|origin| [(origin.first, None), (origin.last, None)]).collect();
-        Self { until_read, unread: BTreeMap::new() }
+        Self { until_read, unread: BTreeMap::new(), last_writes: BTreeMap::new() }
     }
 
     /// Takes the next operation. One that comes late, as in the chunks of a long history, only makes a span longer.
     fn add(&mut self, op: &Operation<'_>) {
-        let now = op.start_ns();
+        let (now, key) = (op.start_ns(), &op.invocation.key);
         if op.f() == "read" && op.outcome() == Outcome::Ok {
-            for index in self.unread.remove(&op.invocation.key).unwrap_or_default() {
+            for index in self.unread.remove(key).unwrap_or_default() {
                 self.until_read.get_mut(&index).into_iter().flatten().for_each(|span| span.end = now);
             }
+        } else if op.outcome() == Outcome::Ok && is_load(op) {
+            self.last_writes.insert(key.clone(), now);
         }
         if let Some(span) = self.until_read.get_mut(&op.index) {
-            *span = Some(now..now);
-            self.unread.entry(op.invocation.key.clone()).or_default().push(op.index);
+            let last_write = self.last_writes.get(key).filter(|_| !is_load(op));
+            *span = Some(last_write.copied().unwrap_or(now)..now);
+            self.unread.entry(key.clone()).or_default().push(op.index);
         }
     }
 
@@ -430,6 +440,28 @@ mod tests {
             let mut spans = Spans::new([origin].iter());
             History::new(&events).unwrap().operations().iter().for_each(|op| spans.add(op));
             assert_eq!(spans.of(origin), Some(SECOND..expected * SECOND), "{what}");
+        }
+    }
+
+    #[test]
+    fn what_a_final_read_reveals_arose_with_the_last_write_of_its_key() {
+        for (via, expected) in [(Some("final"), 1), (None, 11)] {
+            let mut events: Vec<Event> = Vec::new();
+            for (f, key, second, via) in
+                [("add", "a", 1, None), ("add", "b", 2, None), ("read", "a", 11, via)]
+            {
+                for kind in ["invoke", "ok"] {
+                    let (index, time) = (events.len(), second * SECOND);
+                    let mut event =
+                        json!({"index": index, "time": time, "process": 0, "type": kind, "f": f, "key": key});
+                    via.iter().for_each(|via| event["via"] = json!(via));
+                    events.push(serde_json::from_str(&event.to_string()).unwrap());
+                }
+            }
+            let origin = Origin { first: 4, last: 4 };
+            let mut spans = Spans::new([origin].iter());
+            History::new(&events).unwrap().operations().iter().for_each(|op| spans.add(op));
+            assert_eq!(spans.of(origin), Some(expected * SECOND..11 * SECOND), "{via:?}");
         }
     }
 

@@ -17,7 +17,12 @@ pub(super) fn add(sum: &mut Report, mut other: Report) {
             sum.findings.push(finding);
         } else if count_like(&sum.unlisted, &finding) < KEPT {
             sum.unlisted.push(finding);
+        } else {
+            sum.unlisted_origins.entry(finding.name().to_owned()).or_default().extend(finding.origin());
         }
+    }
+    for (name, origins) in other.unlisted_origins {
+        sum.unlisted_origins.entry(name).or_default().extend(origins);
     }
     for (name, count) in other.undiagnosed {
         *sum.undiagnosed.entry(name).or_default() += count;
