@@ -93,7 +93,7 @@ impl Findings {
             self.report.unlisted.push(finding);
         } else if let Some(origin) = finding.origin() {
             let origins = self.report.unlisted_origins.entry(finding.name().to_owned()).or_default();
-            origins.resize((*count - KEPT) as usize, origin);
+            origins.extend((origins.len() as u64..*count - KEPT).map(|_| origin));
         }
     }
 
