@@ -1,4 +1,5 @@
-//! `growler app` and `growler store --deviations`, with the programs in `applications/programs.py`.
+//! `growler app` and `growler store --deviations`, with the programs in `applications/programs.py`. They run hundreds of times,
+//! so Python gets `-S`, with which it starts faster.
 
 mod junit;
 
@@ -65,7 +66,7 @@ impl Project {
 
     #[track_caller]
     fn test_program(&self, options: &[&str], name: &str, expected: i32) -> Value {
-        self.test(options, &["python3", "programs.py", name], expected).0
+        self.test(options, &["python3", "-S", "programs.py", name], expected).0
     }
 
     fn results(&self) -> PathBuf {
@@ -122,7 +123,7 @@ fn a_stored_command_loses_its_whole_password_and_nothing_else() {
 fn a_finding_names_its_request_and_test_and_replays() {
     let Some(project) = Project::new() else { return };
     let options = ["--deviations", "ambiguous-write", "--junit", "report.xml"];
-    let (file, output) = project.test(&options, &["python3", "programs.py", "random_names"], 1);
+    let (file, output) = project.test(&options, &["python3", "-S", "programs.py", "random_names"], 1);
     assert_eq!(causes(&file), ["ambiguous-write PutItem"]);
     let (finding, deviation) = (&file["findings"][0], &file["findings"][0]["deviations"][0]);
     assert_eq!(deviation["tables"], json!(["t-*"]));
@@ -147,7 +148,7 @@ fn a_finding_names_its_request_and_test_and_replays() {
         "{}",
         stdout(&replayed)
     );
-    let fixed = project.replay(&["--", "sh", "-c", "python3 programs.py random_names; true"]);
+    let fixed = project.replay(&["--", "sh", "-c", "python3 -S programs.py random_names; true"]);
     assert!(code(fixed.status) == 0 && stderr(&fixed).contains("Traceback"), "{}", stderr(&fixed));
     assert_eq!(code(project.replay(&["--", "true"]).status), 3, "nothing deviated");
 
@@ -160,8 +161,14 @@ fn a_finding_names_its_request_and_test_and_replays() {
 fn an_allowed_finding_is_reported_and_passes() {
     let Some(project) = Project::new() else { return };
     for (allowed, expected) in [("ambiguous-write:PutItem:items", 0), ("ambiguous-write:PutItem:others", 1)] {
-        let options =
-            ["--deviations", "ambiguous-write", "--set-up", "python3 programs.py create", "--allow", allowed];
+        let options = [
+            "--deviations",
+            "ambiguous-write",
+            "--set-up",
+            "python3 -S programs.py create",
+            "--allow",
+            allowed,
+        ];
         assert_eq!(causes(&project.test_program(&options, "insert", expected)), ["ambiguous-write PutItem"]);
     }
 }
@@ -180,7 +187,7 @@ fn a_request_that_is_mistaken_for_a_retry_is_tried_again() {
 fn a_command_that_hangs_has_failed() {
     let Some(project) = Project::new() else { return };
     let options =
-        ["--deviations", "ambiguous-write", "--set-up", "python3 programs.py create", "--timeout", "10s"];
+        ["--deviations", "ambiguous-write", "--set-up", "python3 -S programs.py create", "--timeout", "10s"];
     let file = project.test_program(&options, "hangs", 1);
     assert_eq!(file["findings"][0]["result"]["ending"], "did not end within 10.0s");
 }
@@ -256,13 +263,16 @@ fn calls_of_tables_streams_and_statements_deviate_too() {
 
     let (file, _) = project.test(
         &["--deviations", &kinds.join(",")],
-        &["python3", "programs.py", "uses_other_calls", "none"],
+        &["python3", "-S", "programs.py", "uses_other_calls", "none"],
         0,
     );
     assert!(file["coverage"].as_array().unwrap().iter().all(|kind| kind["passed"] != 0), "{file:#}");
     for kind in kinds {
-        let (file, _) =
-            project.test(&["--deviations", kind], &["python3", "programs.py", "uses_other_calls", kind], 1);
+        let (file, _) = project.test(
+            &["--deviations", kind],
+            &["python3", "-S", "programs.py", "uses_other_calls", kind],
+            1,
+        );
         assert_eq!(file["findings"][0]["deviations"][0]["kind"], kind);
     }
 }
@@ -290,7 +300,7 @@ fn an_item_with_random_optional_attributes_has_one_shape() {
 fn the_set_up_and_a_table_that_was_awaited_are_ready_under_all_kinds() {
     let Some(project) = Project::new() else { return };
     let options =
-        ["--deviations", "all", "--set-up", "python3 programs.py create && python3 programs.py insert"];
+        ["--deviations", "all", "--set-up", "python3 -S programs.py create && python3 -S programs.py insert"];
     project.test_program(&options, "reads_what_is_ready", 0);
 }
 
@@ -314,7 +324,7 @@ fn a_baseline_accepts_its_findings_and_their_tests_until_they_pass() {
         json!(["shop: inserts"])
     );
 
-    project.test(&update, &["sh", "-c", "python3 programs.py random_names; true"], 0);
+    project.test(&update, &["sh", "-c", "python3 -S programs.py random_names; true"], 0);
     assert_eq!(read(&path)["app"], Value::Null);
 }
 
@@ -330,7 +340,7 @@ fn a_random_table_is_allowed_by_its_prefix() {
 #[ignore = "long"]
 fn late_ttl_applies_to_a_table_of_the_set_up() {
     let Some(project) = Project::new() else { return };
-    let options = ["--deviations", "late-ttl", "--set-up", "python3 programs.py create_with_ttl"];
+    let options = ["--deviations", "late-ttl", "--set-up", "python3 -S programs.py create_with_ttl"];
     let file = project.test_program(&options, "trusts_ttl", 1);
     assert_eq!(causes(&file), ["late-ttl UpdateTimeToLive"]);
     assert_eq!(file["findings"][0]["deviations"][0]["exchanges"][0]["operation"], "GetItem");
@@ -342,7 +352,7 @@ fn a_hint_about_the_set_up_comes_before_the_search() {
     let Some(project) = Project::new() else { return };
     let report = "<testsuite><testcase name='a'/><testcase name='b'><failure/></testcase></testsuite>";
     let script =
-        format!("python3 programs.py create; echo Table already exists; echo \"{report}\" >r.xml; exit 1");
+        format!("python3 -S programs.py create; echo Table already exists; echo \"{report}\" >r.xml; exit 1");
     let options = ["app", "--junit", "r.xml", "--deviations", "partial-batch", "--", "sh", "-c", &script];
     let output = project.growler(&options).output().unwrap();
 
@@ -360,8 +370,8 @@ fn the_clean_run_must_pass_and_send_requests() {
     assert!(stdout(&output).contains("exited with 7") && stdout(&output).contains("last \u{fffd} words"));
     assert!(file.to_string().len() < 20_000);
     project.test(&[], &["true"], 3);
-    project.test(&["--set-up", "python3 programs.py create"], &["true"], 3);
-    project.test(&["--deviations", "partial-batch"], &["python3", "programs.py", "create"], 3);
+    project.test(&["--set-up", "python3 -S programs.py create"], &["true"], 3);
+    project.test(&["--deviations", "partial-batch"], &["python3", "-S", "programs.py", "create"], 3);
     assert_eq!(
         project.test(&["--set-up", "exit 3"], &["true"], 4).0["reasons"],
         json!(["the set-up exited with 3"])

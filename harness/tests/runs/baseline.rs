@@ -250,9 +250,10 @@ fn the_whole_sweep_can_be_stored_in_few_patterns() {
     assert!(text.len() < 10 * record.recorded.len(), "{} bytes", text.len());
 }
 
+/// An update without `--time` runs the whole sweep. That takes minutes, so this is also the test that the store passes it.
 #[test]
 #[ignore = "long"]
-fn a_lost_server_leaves_suspects_which_the_next_update_runs_alone() {
+fn a_lost_server_leaves_suspects_which_the_next_update_runs_alone_within_the_whole_sweep() {
     let directory = tempfile::tempdir().unwrap();
     let here = directory.path();
     let store = Store::start(&["--nodes", "1"]);
@@ -282,6 +283,11 @@ fn a_lost_server_leaves_suspects_which_the_next_update_runs_alone() {
 
     let second = api_record(&here.join("b.json"));
     assert!(second.suspects.is_empty() && second.recorded.is_superset(&first.suspects));
+    let listed = exits_with(0, here, "list cases");
+    let mut sweep = listed.lines().filter(|id| !id.starts_with("hazard/"));
+    assert_eq!(sweep.find(|id| !second.recorded.contains(*id)), None);
+    assert!(!second.recorded.iter().any(|id| id.starts_with("hazard/")));
+    assert!(second.failures.is_empty(), "{:#?}", second.failures);
 
     let history = report(here, "history.jsonl");
     for case in &first.suspects {
@@ -425,19 +431,4 @@ fn a_pattern_runs_its_cases_to_their_end_and_updates_only_those() {
     let mistyped = fs::read_to_string(here.join("b.json")).unwrap().replace("\"recorded\"", "\"recoded\"");
     fs::write(here.join("b.json"), mistyped).unwrap();
     assert!(exits_with(254, here, &test).contains("`workloads.api.recoded`"));
-}
-
-#[test]
-#[ignore = "long"]
-fn an_update_without_a_time_records_the_whole_sweep_which_the_store_passes() {
-    let directory = tempfile::tempdir().unwrap();
-    let here = directory.path();
-    let store = Store::start(&["--nodes", "1"]);
-    let test = format!("test --endpoint {} --workload api --baseline b.json {FLOORS}", store.url());
-
-    exits_with(0, here, &format!("{test} --baseline-update"));
-    let record = api_record(&here.join("b.json"));
-    let listed = exits_with(0, here, "list cases");
-    assert_eq!(record.recorded.len(), listed.lines().filter(|id| !id.starts_with("hazard/")).count());
-    assert!(record.failures.is_empty(), "{:#?}", record.failures);
 }

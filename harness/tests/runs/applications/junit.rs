@@ -9,7 +9,7 @@ const JUNIT: [&str; 4] = ["--deviations", "ambiguous-write,short-page", "--junit
 
 #[track_caller]
 fn suite(project: &Project, options: &[&str], oddities: &[&str], expected: i32) -> (Value, String) {
-    let command = [&["python3", "programs.py", "suite"], oddities].concat();
+    let command = [&["python3", "-S", "programs.py", "suite"], oddities].concat();
     let (file, output) = project.test(&[&JUNIT, options].concat(), &command, expected);
     (file, stdout(&output))
 }
@@ -30,7 +30,7 @@ fn a_failing_test_is_set_aside_and_findings_at_one_line_are_shown_once() {
     }
 
     assert_eq!(code(project.replay(&["--allow-commands"]).status), 1);
-    assert_eq!(code(project.replay(&["--", "python3", "programs.py", "suite", "broken"]).status), 0);
+    assert_eq!(code(project.replay(&["--", "python3", "-S", "programs.py", "suite", "broken"]).status), 0);
     suite(&project, &[], &["broken"], 2);
 }
 
@@ -51,7 +51,7 @@ fn a_baseline_tells_tests_apart_by_their_suites_and_accepts_those_that_are_set_a
     assert_eq!(known["app_set_aside"], json!(["legacy > never passes"]));
     suite(&project, &gate, &["users", "broken"], 0);
 
-    let later_step_fails = ["sh", "-c", "python3 programs.py suite users broken; exit 5"];
+    let later_step_fails = ["sh", "-c", "python3 -S programs.py suite users broken; exit 5"];
     project.test(&[&JUNIT[..], &gate].concat(), &later_step_fails, 4);
 
     known["app"][0]["tests"] = json!(["orders > inserts"]);
