@@ -93,7 +93,11 @@ fn a_write_that_vanishes_in_a_later_window_is_reported_and_old_keys_go() {
 
     let all = windows(out.path(), "endpoint-register");
     let (folder, results) = all.iter().find(|(_, results)| results["verdict"] == "violation").unwrap();
-    let anomaly = &results["checks"]["linearizable"]["anomalies"][0];
+    // Several keys vanished, and the page shows one of them.
+    let page = page(out.path());
+    let is_shown = |anomaly: &&Value| page.contains(&format!(" on {}: ", anomaly["key"].as_str().unwrap()));
+    let anomalies = results["checks"]["linearizable"]["anomalies"].as_array().unwrap();
+    let anomaly = anomalies.iter().find(is_shown).unwrap_or_else(|| panic!("{results:#}: {page}"));
     assert!(anomaly["key"].as_str().unwrap().starts_with("carried-"), "{results:#}");
     let history = std::fs::read_to_string(folder.join("history.jsonl")).unwrap();
     let events = history.lines().map(|line| serde_json::from_str::<Value>(line).unwrap());
@@ -105,7 +109,6 @@ fn a_write_that_vanishes_in_a_later_window_is_reported_and_old_keys_go() {
     // If this window read the value before it vanished, the picture may show that read instead of the write.
     let was_read = events.any(|event| event["f"] == "read" && !event["value"].is_null());
     assert!(was_read || report.contains(&format!(" earlier, in window {}", carried["window"])), "{carried}");
-    let page = page(out.path());
     for text in [anomaly["explanation"].as_str().unwrap(), &report, &page] {
         assert!(text.contains(&format!("acknowledged at {time}")), "{time}: {text}");
     }
