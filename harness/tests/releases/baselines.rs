@@ -169,7 +169,7 @@ fn a_test_knows_every_recorded_failure() {
 #[ignore = "long"]
 fn a_stored_audit_keeps_its_verdict_and_gates_the_next() {
     let options =
-        "--only api --baseline audit/audit.json --max-requests 1200 --timeout 30s --min-sensitivity 0";
+        "--only api --baseline audit/audit.json --max-requests 2000 --timeout 30s --min-sensitivity 0";
 
     for project in projects() {
         let here = project.path();

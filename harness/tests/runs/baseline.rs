@@ -125,15 +125,18 @@ fn an_audit_is_the_baseline_of_the_next() {
     let directory = tempfile::tempdir().unwrap();
     let here = directory.path();
     let store = defective_store();
-    let audit = format!("audit --endpoint {} --only api --time 5m --max-requests 1200 {FLOORS}", store.url());
+    // Reads repeat while an index lags, so on a busy machine a gate needs more requests than the audit that it follows.
+    let [first, second, third] = [1200, 2000, 3200].map(|cap| {
+        format!("audit --endpoint {} --only api --time 5m --max-requests {cap} {FLOORS}", store.url())
+    });
 
-    exits_with(1, here, &format!("{audit} {SEED}"));
+    exits_with(1, here, &format!("{first} {SEED}"));
     let mut earlier: Value = serde_json::from_str(&report(here, "audit.json")).unwrap();
     let case = forget_violation(&mut earlier["baseline"]["api"]);
     fs::write(here.join("a.json"), earlier.to_string()).unwrap();
-    exits_with(254, here, &format!("{audit} --baseline a.json --baseline-update"));
+    exits_with(254, here, &format!("{second} --baseline a.json --baseline-update"));
 
-    let printed = exits_with(1, here, &format!("{audit} --seed 2 --baseline a.json"));
+    let printed = exits_with(1, here, &format!("{second} --seed 2 --baseline a.json"));
     assert!(printed.contains(&format!(" (case {case}).\n")), "{printed}");
     for name in ["summary.md", "junit.xml", "audit.html"] {
         assert!(report(here, name).contains("a.json: 1 new"), "{name}");
@@ -145,7 +148,7 @@ fn an_audit_is_the_baseline_of_the_next() {
     assert!(!reports("--include-known").contains("bug reports (.md): 1;"));
 
     // The link moves to the next audit as soon as that starts.
-    let printed = exits_with(0, here, &format!("{audit} --seed 3 --baseline runs/latest/audit.json"));
+    let printed = exits_with(0, here, &format!("{third} --seed 3 --baseline runs/latest/audit.json"));
     assert!(
         printed.contains("\nbroken: api (known)\n") && printed.contains("\nknown findings: "),
         "{printed}"
@@ -284,9 +287,9 @@ fn a_lost_server_leaves_suspects_which_the_next_update_runs_alone_within_the_who
     let second = api_record(&here.join("b.json"));
     assert!(second.suspects.is_empty() && second.recorded.is_superset(&first.suspects));
     let listed = exits_with(0, here, "list cases");
-    let mut sweep = listed.lines().filter(|id| !id.starts_with("hazard/"));
-    assert_eq!(sweep.find(|id| !second.recorded.contains(*id)), None);
-    assert!(!second.recorded.iter().any(|id| id.starts_with("hazard/")));
+    let sweep =
+        BTreeSet::from_iter(listed.lines().filter(|id| !id.starts_with("hazard/")).map(str::to_owned));
+    assert_eq!(second.recorded.symmetric_difference(&sweep).next(), None);
     assert!(second.failures.is_empty(), "{:#?}", second.failures);
 
     let history = report(here, "history.jsonl");
