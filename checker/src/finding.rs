@@ -44,6 +44,7 @@ use crate::history::Key;
 use absence::Absence;
 use details::Details;
 use facts::eventual::EventualFacts;
+use facts::object::ObjectFacts;
 use op::Cites;
 
 /// A violation with its proof and diagnosis. One finding covers all wrong responses that have the same cause.
@@ -71,6 +72,9 @@ pub struct Finding {
     pub(crate) absence: Option<Absence>,
     /// The number of wrong responses that this cause explains.
     pub count: u64,
+    /// If it is a sample: the number of findings that directly followed it under its first name, and were only counted.
+    #[serde(skip)]
+    pub(crate) stands_for: u64,
     /// The names of other anomalies that would explain the same responses. `--allow` and `--expect` do not match them. Absent if
     /// there are none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -183,6 +187,7 @@ impl Finding {
             details: Box::default(),
             absence: None,
             count: 1,
+            stands_for: 0,
             also_fits: Vec::new(),
             general_names: Vec::new(),
             undiagnosed: false,
@@ -196,13 +201,19 @@ impl Finding {
         }
     }
 
-    /// When the anomaly arose. `None` if the finding cites no operation.
-    #[must_use]
-    pub fn origin(&self) -> Option<Origin> {
+    /// When the anomaly arose, once for this finding and once for each that it stands for. Empty if it cites no operation.
+    pub fn origins(&self) -> impl Iterator<Item = Origin> {
+        let stands_for = self.stands_for;
+        self.origin().into_iter().flat_map(move |origin| (0..=stands_for).map(move |_| origin))
+    }
+
+    fn origin(&self) -> Option<Origin> {
         let wrong = self.details.wrong.or(self.anomaly.ops.last().copied());
         // Final reads only reveal an anomaly of convergence.
         let earliest = self.anomaly.ops.first().copied().filter(|_| matches!(self.facts, Facts::Eventual(_)));
-        let first = self.cause.and_then(Op::index).or(earliest).or(wrong)?;
+        let is_final = matches!(self.diagnosis, Facts::Object(ObjectFacts::WrongFinalRead { .. }));
+        let missed = self.details.contradicts.filter(|_| is_final);
+        let first = missed.or(self.cause.and_then(Op::index)).or(earliest).or(wrong)?;
         let last = match self.facts {
             Facts::Eventual(EventualFacts::LostElement { last_seen, .. }) => last_seen.and_then(Op::index),
             _ => wrong,

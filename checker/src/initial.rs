@@ -117,7 +117,7 @@ impl Begun {
 
     /// Maps a report back to the original history: its indexes and values, without the initial operations.
     pub(crate) fn restore_report(&self, report: &mut Report) {
-        for finding in &mut report.findings {
+        for finding in report.findings.iter_mut().chain(&mut report.unlisted) {
             self.renumber(&mut finding.anomaly);
             self.swapped.iter().for_each(|initial| registers::swap_finding(finding, initial));
             finding.each_cited(&mut |op| {

@@ -16,6 +16,7 @@ pub(crate) mod schema;
 pub mod stats;
 pub mod status;
 pub(crate) mod summands;
+mod unlisted;
 
 pub use facets::{Facets, Share};
 use interim::Interim;
@@ -24,6 +25,7 @@ pub use report::Report;
 pub(crate) use report::Usage;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
+pub use unlisted::UnlistedOrigins;
 
 pub use crate::anomaly::{Anomaly, Dropped, Facet, Precedence};
 use crate::history::{Event, History};

@@ -127,7 +127,8 @@ fn causal_counts_the_findings_that_it_does_not_prove() {
         let report = &evaluation.reports["causal"];
         assert_eq!(report.stats["causality-violated"], 30);
 
-        let proved = report.findings.len() + report.unlisted_origins.values().map(Vec::len).sum::<usize>();
+        let unlisted = report.unlisted_origins.iter().flat_map(|(_, origins)| origins);
+        let proved = report.findings.len() + unlisted.count();
         assert_eq!((proved, report.is_cut_short()), if allowed.is_some() { (10, true) } else { (30, false) });
     }
 }

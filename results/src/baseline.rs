@@ -28,6 +28,7 @@ mod marking;
 mod notes;
 mod record;
 mod revision;
+mod spans;
 
 pub(crate) use case_set::check_patterns;
 pub use case_set::{expand_case_pattern, is_pattern};

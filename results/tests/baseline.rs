@@ -2,6 +2,7 @@
 
 mod attempts;
 mod file;
+mod frequencies;
 mod maintenance;
 mod regressions;
 mod timeouts;
@@ -18,7 +19,7 @@ use growler_checker::verdict::cases::{CaseFailure, CaseOutcome, CaseStatus, Case
 use growler_checker::verdict::features::{FeatureStatus, FeatureSupport};
 use growler_checker::verdict::{Anomaly, Report, Validity};
 use growler_results::Verdict::{Pass, Unknown, Vacuous, Violation};
-use growler_results::baseline::{Digest, Gate, Record};
+use growler_results::baseline::{Digest, Gate, Occurrences, Record};
 use growler_results::files::baseline_file::BaselineFile;
 use growler_results::judge::Checked;
 use growler_results::verdict::{Expectations, OpCounts, RunEnd};
@@ -42,6 +43,7 @@ fn finding(check: &str, name: &str, op: u64) -> Finding {
 #[derive(Clone, Default)]
 struct Run {
     evaluation: Evaluation,
+    occurrences: Occurrences,
     expectations: Expectations,
     features: FeatureSupport,
     baseline: Option<Gate>,
@@ -50,11 +52,15 @@ struct Run {
 
 impl Run {
     fn results(&self) -> Results {
-        let Self { evaluation, expectations, features, baseline, end } = self.clone();
+        let Self { evaluation, occurrences, expectations, features, baseline, end } = self.clone();
         let Evaluation { model, promise, .. } = evaluation.clone();
         let outcomes = OpCounts { ops: 1, ok: 1, ..OpCounts::default() }.into();
         let test = TestFile { model, promise, features, baseline, ..TestFile::default() };
-        results_of_run(&Checked { evaluation, outcomes, expectations, ..Checked::default() }, &test, end)
+        results_of_run(
+            &Checked { evaluation, occurrences, outcomes, expectations, ..Checked::default() },
+            &test,
+            end,
+        )
     }
 
     fn against(self, gate: Gate) -> Results {

@@ -48,7 +48,7 @@ pub(super) fn note_unlisted(report: &mut Report, unlisted: Vec<Finding>) {
     let listed = &mut report.findings;
     let mut responses: BTreeMap<String, Vec<u64>> = BTreeMap::new();
     for mut finding in unlisted {
-        report.unlisted_origins.entry(finding.name().to_owned()).or_default().extend(finding.origin());
+        report.unlisted_origins.add(&finding);
         let of_name = responses.entry(finding.name().to_owned()).or_default();
         of_name.extend(marked_response(&finding));
         of_name.append(&mut finding.details.unlisted);

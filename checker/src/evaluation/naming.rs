@@ -3,8 +3,8 @@
 //! To *diagnose* a finding is to rename it after the cause that its API calls show. A report *lists* only some findings, and
 //! counts the rest. Findings of one *class* have the same effect on the verdict.
 //!
-//! Only the first 1,000 findings of one name are examined for a more specific name. If there are 1,500 of `stale-read`,
-//! and the first 1,000 turn out to be `skipped-item`, then `--allow skipped-item` gives `unknown`, because the other 500
+//! Only the first 1,000 findings of one name, and a sample of the rest, are examined for a more specific name. If there are 1,500 of
+//! `stale-read`, and the examined ones turn out to be `skipped-item`, then `--allow skipped-item` gives `unknown`, because the others
 //! may have another cause. `--allow stale-read` accepts them all.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -19,13 +19,19 @@ use crate::verdict::Report;
 use crate::verdict::stats::Stats;
 
 /// Renames a report's findings after their causes, and updates its counts. `refine` runs after the diagnosis of the API
-/// calls, and may rename and add findings.
+/// calls, and may rename and append findings.
 pub(super) fn diagnose(history: &History<'_>, report: &mut Report, refine: impl FnOnce(&mut Report)) {
     let listed = report.findings.len();
     report.findings.append(&mut report.unlisted);
     let before = counts(&report.findings);
+    let old_names = Vec::from_iter(report.findings.iter().map(|finding| finding.name().to_owned()));
     diagnose_calls(history, &mut report.findings);
     refine(report);
+    for (old_name, finding) in old_names.iter().zip(&report.findings) {
+        if old_name != finding.name() {
+            report.unlisted_origins.note_renamed(old_name, finding);
+        }
+    }
     recount(report, &before, listed);
 }
 
@@ -79,6 +85,7 @@ fn recount(report: &mut Report, before: &BTreeMap<String, u64>, listed: usize) {
 mod tests {
     use super::*;
     use crate::finding::Facts;
+    use crate::verdict::collector::Findings;
 
     /// A report on `counted` findings, of which 20 were built, 10 are listed, and the first `renamed` got another name.
     fn recounted(counted: u64, renamed: usize) -> Report {
@@ -103,6 +110,25 @@ mod tests {
             (&19.into(), &1.into())
         );
         assert!(report.undiagnosed.is_empty());
+    }
+
+    #[test]
+    fn findings_that_were_only_counted_are_dated_under_the_name_of_their_sample() {
+        let mut findings = Findings::new();
+        (1..=5_000).for_each(|nth| findings.add(Finding::new("G2-item", None, vec![nth], Facts::Unstated)));
+        let mut report = findings.report();
+        diagnose(&History::new(&[]).unwrap(), &mut report, |report| {
+            let late = report.findings.iter_mut().filter(|finding| finding.anomaly.ops[0] >= 2_048);
+            late.for_each(|finding| finding.specialise("condition-check-ignored"));
+        });
+
+        let dated = |name| {
+            let all = report.findings.iter().chain(&report.unlisted);
+            all.filter(|finding| finding.name() == name).flat_map(Finding::origins).count()
+        };
+        assert_eq!((dated("G2-item"), dated("condition-check-ignored")), (2_047, 2_953));
+        let counted = report.stats.count_of_anomaly("G2-item").unwrap();
+        assert_eq!(counted - report.unlisted_origins.renamed("G2-item"), 2_047);
     }
 
     #[test]

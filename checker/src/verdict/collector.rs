@@ -22,13 +22,13 @@ use crate::verdict::{Report, Validity};
 pub(crate) const LISTED: u64 = 10;
 
 /// How many findings of one name are built and kept, so that a diagnosis can tell their causes apart. The rest are only
-/// counted.
+/// counted, apart from a sample.
 pub const KEPT: u64 = 1_000;
 
-/// Whether the `nth` finding of a name is built only for its origin, which then stands for those that were counted since the
-/// previous one. There are 32 of these each time the count doubles.
-fn is_sampled(nth: u64) -> bool {
-    nth > KEPT && nth.is_multiple_of(nth.next_power_of_two() / 64)
+/// Whether the `nth` finding of a name is kept. Beyond `KEPT`, 32 are each time the count doubles. Each of these samples stands for
+/// those that are counted before the next, so that a baseline can tell when they arose.
+fn is_kept(nth: u64) -> bool {
+    nth <= KEPT || nth.is_multiple_of(nth.next_power_of_two() / 64)
 }
 
 /// How many reasons for an unknown result a report lists.
@@ -41,6 +41,8 @@ pub(crate) struct Findings {
     /// For each anomaly name, key and operation at fault seen so far: the position of its finding in `report.findings`,
     /// or None if that finding is not listed.
     causes: BTreeMap<(String, Option<Key>, Op), Option<usize>>,
+    /// By name, the position of its latest finding in `report.unlisted`.
+    latest: BTreeMap<String, usize>,
     /// The combinations of a name and its general names that the listed findings have.
     listed: BTreeSet<Vec<String>>,
     merges: bool,
@@ -55,6 +57,7 @@ impl Findings {
             report: Report::valid(),
             counts: BTreeMap::new(),
             causes: BTreeMap::new(),
+            latest: BTreeMap::new(),
             listed: BTreeSet::new(),
             merges: true,
             built_max: KEPT,
@@ -69,7 +72,7 @@ impl Findings {
 
     /// Adds a finding. One with the name, key and operation at fault (`cause`) of an earlier one is merged into that one,
     /// unless the collector is `unmerged`. The first `LISTED` of a name are listed, and so is any with a new combination of
-    /// general names. Further ones are kept unlisted up to `KEPT`, and beyond that only their origins are.
+    /// general names. Further ones are kept unlisted, or only counted.
     pub(crate) fn add(&mut self, finding: Finding) {
         let cause = finding
             .cause
@@ -89,11 +92,18 @@ impl Findings {
         self.causes.extend(cause.map(|cause| (cause, position)));
         if position.is_some() {
             self.report.findings.push(finding);
-        } else if *count <= KEPT {
+        } else if is_kept(*count) {
+            self.latest.insert(finding.name().to_owned(), self.report.unlisted.len());
             self.report.unlisted.push(finding);
-        } else if let Some(origin) = finding.origin() {
-            let origins = self.report.unlisted_origins.entry(finding.name().to_owned()).or_default();
-            origins.extend((origins.len() as u64..*count - KEPT).map(|_| origin));
+        } else {
+            self.add_to_sample(finding.name());
+        }
+    }
+
+    /// Lets the latest unlisted finding of this name stand for one more.
+    fn add_to_sample(&mut self, name: &str) {
+        if let Some(&at) = self.latest.get(name) {
+            self.report.unlisted[at].stands_for += 1;
         }
     }
 
@@ -114,7 +124,7 @@ impl Findings {
     /// If `built_max` findings of this name exist already, and the next is not sampled, counts it and returns true. Otherwise
     /// returns false, and the caller must add the finding.
     pub(crate) fn only_counts(&mut self, name: &str) -> bool {
-        let is_built = |nth| nth <= self.built_max || (self.built_max == KEPT && is_sampled(nth));
+        let is_built = |nth| nth <= self.built_max || (self.built_max == KEPT && is_kept(nth));
         let Some(count) = self.counts.get_mut(name).filter(|count| !is_built(**count + 1)) else {
             return false;
         };
@@ -122,6 +132,7 @@ impl Findings {
         if *count <= KEPT && !self.report.is_cut_short() {
             self.report.unknown.push(CUT_SHORT.to_owned());
         }
+        self.add_to_sample(name);
         true
     }
 
@@ -303,8 +314,9 @@ mod tests {
         assert_eq!(report.stats["diverged"], 10 * EACH);
         assert!(built < KEPT + 100, "{built}");
 
-        let kept = report.findings.iter().chain(&report.unlisted).filter_map(Finding::origin);
-        let origins = Vec::from_iter(kept.chain(report.unlisted_origins["diverged"].iter().copied()));
+        let origins =
+            Vec::from_iter(report.findings.iter().chain(&report.unlisted).flat_map(Finding::origins));
+        assert_eq!(origins.len() as u64, 10 * EACH);
         for incident in 0..10 {
             let count = origins.iter().filter(|origin| origin.first == incident).count() as u64;
             assert!(count.abs_diff(EACH) <= 128, "{count} findings in incident {incident}");

@@ -5,9 +5,9 @@ use std::collections::BTreeMap;
 use serde_json::Value;
 
 use super::naming_share::CUT_SHORT;
-use super::{Facets, Reach, Validity};
+use super::{Facets, Reach, UnlistedOrigins, Validity};
 use crate::finding::class::{LAG_OR_LOSS, is_lag, unproven_loss};
-use crate::finding::{Finding, Narrator, Note, Origin};
+use crate::finding::{Finding, Narrator, Note};
 use crate::history::History;
 
 /// The result of one check, as data.
@@ -21,9 +21,8 @@ pub struct Report {
     /// Findings beyond the limit of the list. They are diagnosed and counted, and one is listed only if no listed
     /// finding has its `FindingClass`, for example because its diagnosis gave it a new name.
     pub unlisted: Vec<Finding>,
-    /// By name, the [`Finding::origin`] of each finding that is not listed. One that was only counted has that of a later finding,
-    /// or none. No file stores them.
-    pub unlisted_origins: BTreeMap<String, Vec<Origin>>,
+    /// When the findings that are not listed arose.
+    pub unlisted_origins: UnlistedOrigins,
     /// By name, the number of findings that were counted but not diagnosed, while all diagnosed ones of that name got a
     /// more specific name. Their causes are unknown.
     pub undiagnosed: BTreeMap<String, u64>,
@@ -66,7 +65,7 @@ impl Report {
             valid: Validity::Valid,
             findings: Vec::new(),
             unlisted: Vec::new(),
-            unlisted_origins: BTreeMap::new(),
+            unlisted_origins: UnlistedOrigins::default(),
             undiagnosed: BTreeMap::new(),
             unknown: Vec::new(),
             notes: Vec::new(),

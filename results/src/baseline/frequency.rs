@@ -5,7 +5,6 @@
 //!
 //! A finding counts with the period of its origin, such as the write that was lost. One crash can lose the writes of every period, and
 //! those losses could hide a new bug that needs no fault. So a third part counts only the findings that had shown before the next fault.
-//! A final read only reveals what happened earlier, so a finding whose origin is one counts with the last write of its key.
 //!
 //! A rise in one part fails the gate only if it has all of these:
 //!
@@ -15,16 +14,18 @@
 //! - It lasts: the middle half of its incidents spans a quarter of the load with faults, or of that without, so that one burst is not enough.
 
 use std::collections::BTreeMap;
+use std::iter::repeat_n;
 use std::ops::Range;
 
 use growler_checker::Evaluation;
 use growler_checker::finding::Origin;
-use growler_checker::history::{Key, Operation, Outcome};
-use growler_checker::verdict::stats::total_of_anomaly;
+use growler_checker::history::Outcome;
+use growler_checker::verdict::stats::Stats;
 use growler_plan::{Plan, TOLD};
 use serde::{Deserialize, Serialize};
 use statrs::distribution::{Binomial, DiscreteCDF};
 
+use super::spans::{Spans, is_load};
 use crate::history::long::Operations;
 use crate::text::words::{count, counted};
 
@@ -109,10 +110,9 @@ impl Occurrences {
         });
         samples.iter_mut().for_each(|sample| sample.sort_unstable());
 
-        let stats = || evaluation.reports.values().map(|report| &report.stats);
         let parts = |(name, origins): (&String, &Vec<Origin>)| {
             let times = Vec::from_iter(origins.iter().filter_map(|origin| spans.of(*origin)));
-            let total = total_of_anomaly(name, times.len(), stats());
+            let total = count_of(name, evaluation).max(times.len() as u64);
             (name.clone(), Part::all(&times, total, served, &faults, &samples))
         };
         Self(origins.iter().map(parts).collect())
@@ -134,50 +134,6 @@ impl Occurrences {
             count(before.findings),
             count(before.operations)
         ))
-    }
-}
-
-/// False for final reads and checkpoints, which only reveal what happened before them.
-fn is_load(op: &Operation<'_>) -> bool {
-    !op.is_marked_final() && !op.is_provisional()
-}
-
-/// Finds the time in which each finding arose.
-struct Spans {
-    /// For each operation of an [`Origin`], by index: from its start to that of the next read of its key. Empty if none follows.
-    until_read: BTreeMap<u64, Option<Range<u64>>>,
-    /// Those operations that no read has followed yet, by key.
-    unread: BTreeMap<Option<Key>, Vec<u64>>,
-    /// The start of each key's latest operation that succeeded and is no read.
-    last_writes: BTreeMap<Option<Key>, u64>,
-}
-
-impl Spans {
-    fn new<'o>(origins: impl Iterator<Item = &'o Origin>) -> Self {
-        let until_read = origins.flat_map(|origin| [(origin.first, None), (origin.last, None)]).collect();
-        Self { until_read, unread: BTreeMap::new(), last_writes: BTreeMap::new() }
-    }
-
-    /// Takes the next operation. One that comes late, as in the chunks of a long history, only makes a span longer.
-    fn add(&mut self, op: &Operation<'_>) {
-        let (now, key) = (op.start_ns(), &op.invocation.key);
-        if op.f() == "read" && op.outcome() == Outcome::Ok {
-            for index in self.unread.remove(key).unwrap_or_default() {
-                self.until_read.get_mut(&index).into_iter().flatten().for_each(|span| span.end = now);
-            }
-        } else if op.outcome() == Outcome::Ok && is_load(op) {
-            self.last_writes.insert(key.clone(), now);
-        }
-        if let Some(span) = self.until_read.get_mut(&op.index) {
-            let last_write = self.last_writes.get(key).filter(|_| !is_load(op));
-            *span = Some(last_write.copied().unwrap_or(now)..now);
-            self.unread.entry(key.clone()).or_default().push(op.index);
-        }
-    }
-
-    fn of(&self, origin: Origin) -> Option<Range<u64>> {
-        let span = |index| self.until_read.get(&index)?.as_ref();
-        Some(span(origin.first)?.start..span(origin.last).map_or(u64::MAX, |last| last.end))
     }
 }
 
@@ -280,14 +236,26 @@ fn chance(here: u64, there: u64, share: f64) -> f64 {
 fn origins(evaluation: &Evaluation) -> BTreeMap<String, Vec<Origin>> {
     let mut most: BTreeMap<String, Vec<Origin>> = BTreeMap::new();
     for report in evaluation.reports.values() {
-        let mut found = report.unlisted_origins.clone();
+        let unlisted = report.unlisted_origins.iter();
+        let mut found = BTreeMap::from_iter(unlisted.map(|(name, all)| (name.to_owned(), all.to_vec())));
         for finding in &report.findings {
-            found.entry(finding.name().to_owned()).or_default().extend(finding.origin());
+            // One finding covers all wrong parts of a response, such as the elements that a read of a set lacks.
+            let parts = finding.anomaly.dropped.first().map_or(1, |dropped| dropped.about.len().max(1));
+            let origins = finding.origins().flat_map(|origin| repeat_n(origin, parts));
+            found.entry(finding.name().to_owned()).or_default().extend(origins);
         }
         found.retain(|name, origins| origins.len() > most.get(name).map_or(0, Vec::len));
         most.append(&mut found);
     }
     most
+}
+
+/// The most findings that one check counted under this name, apart from those that were dated under a more specific one.
+fn count_of(name: &str, evaluation: &Evaluation) -> u64 {
+    let counts = evaluation.reports.values().filter_map(|report| {
+        Some(report.stats.count_of_anomaly(name)?.saturating_sub(report.unlisted_origins.renamed(name)))
+    });
+    counts.max().unwrap_or(0)
 }
 
 /// The periods of the faults, in order. Those that overlap are one.
@@ -329,11 +297,9 @@ fn period(faults: &[Range<u64>], ns: u64) -> (bool, u64) {
 
 #[cfg(test)]
 mod tests {
-    use growler_checker::history::{Event, History};
     use growler_plan::FaultEntry;
     use rand::rngs::ChaCha8Rng;
     use rand::{RngExt, SeedableRng};
-    use serde_json::json;
 
     use super::*;
 
@@ -420,52 +386,6 @@ mod tests {
     }
 
     #[test]
-    fn a_span_ends_with_the_next_read_of_its_key() {
-        for (what, later, expected) in [
-            ("a read", ["read", "a", "ok", "2"], 2),
-            ("a read that failed", ["read", "a", "fail", "2"], 11),
-            ("a read of another key", ["read", "b", "ok", "2"], 11),
-            ("a write", ["add", "a", "ok", "2"], 11),
-        ] {
-            let mut events: Vec<Event> = Vec::new();
-            for [f, key, outcome, second] in [["add", "a", "ok", "1"], later, ["read", "a", "ok", "11"]] {
-                for kind in ["invoke", outcome] {
-                    let (index, time) = (events.len(), second.parse::<u64>().unwrap() * SECOND);
-                    let event =
-                        json!({"index": index, "time": time, "process": 0, "type": kind, "f": f, "key": key});
-                    events.push(serde_json::from_str(&event.to_string()).unwrap());
-                }
-            }
-            let origin = Origin { first: 0, last: 0 };
-            let mut spans = Spans::new([origin].iter());
-            History::new(&events).unwrap().operations().iter().for_each(|op| spans.add(op));
-            assert_eq!(spans.of(origin), Some(SECOND..expected * SECOND), "{what}");
-        }
-    }
-
-    #[test]
-    fn what_a_final_read_reveals_arose_with_the_last_write_of_its_key() {
-        for (via, expected) in [(Some("final"), 1), (None, 11)] {
-            let mut events: Vec<Event> = Vec::new();
-            for (f, key, second, via) in
-                [("add", "a", 1, None), ("add", "b", 2, None), ("read", "a", 11, via)]
-            {
-                for kind in ["invoke", "ok"] {
-                    let (index, time) = (events.len(), second * SECOND);
-                    let mut event =
-                        json!({"index": index, "time": time, "process": 0, "type": kind, "f": f, "key": key});
-                    via.iter().for_each(|via| event["via"] = json!(via));
-                    events.push(serde_json::from_str(&event.to_string()).unwrap());
-                }
-            }
-            let origin = Origin { first: 4, last: 4 };
-            let mut spans = Spans::new([origin].iter());
-            History::new(&events).unwrap().operations().iter().for_each(|op| spans.add(op));
-            assert_eq!(spans.of(origin), Some(expected * SECOND..11 * SECOND), "{via:?}");
-        }
-    }
-
-    #[test]
     fn an_unchanged_system_with_clusters_of_any_size_rarely_rises() {
         let mut rng = ChaCha8Rng::seed_from_u64(1);
         let mut draw = |clusters: f64| {
@@ -474,7 +394,7 @@ mod tests {
                 if rng.random_bool(clusters / 300.0) {
                     // Half of the clusters have one finding, and one in a hundred has a hundred or more.
                     let size = (1.0 / rng.random_range(0.002..1.0)) as usize;
-                    times.extend(std::iter::repeat_n(start, size));
+                    times.extend(repeat_n(start, size));
                 }
             }
             times

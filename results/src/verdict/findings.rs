@@ -8,7 +8,7 @@ use growler_checker::collections::index_sort::IndexSort;
 use growler_checker::finding::class::FindingClass;
 use growler_checker::finding::facts::run::RunFacts;
 use growler_checker::finding::{Finding, Severity};
-use growler_checker::verdict::{Anomaly, Report, Validity};
+use growler_checker::verdict::{Anomaly, Report, UnlistedOrigins, Validity};
 
 use crate::text::redaction::known::masked_json;
 use crate::text::words::grouped;
@@ -21,7 +21,7 @@ const LISTED_BYTES: usize = 4 << 20;
 
 /// Cuts a report's findings down to about `LISTED`, with at least one for each key.
 pub(crate) fn shorten(report: &mut Report) {
-    report.unlisted_origins.clear();
+    report.unlisted_origins = UnlistedOrigins::default();
     if report.findings.len() <= LISTED {
         return;
     }

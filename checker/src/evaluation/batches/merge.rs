@@ -184,9 +184,7 @@ fn add_reports(report: &mut Report, other: Report) {
     report.unchecked = other.unchecked.and(report.unchecked.take());
     report.findings.extend(other.findings);
     report.reach.extend(other.reach);
-    for (name, origins) in other.unlisted_origins {
-        report.unlisted_origins.entry(name).or_default().extend(origins);
-    }
+    report.unlisted_origins.merge(other.unlisted_origins);
     add_new(&mut report.unknown, other.unknown);
     add_new(&mut report.notes, other.notes);
     other

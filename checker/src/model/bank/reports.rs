@@ -15,15 +15,13 @@ pub(super) fn add(sum: &mut Report, mut other: Report) {
     for finding in other.findings.into_iter().chain(other.unlisted) {
         if count_like(&sum.findings, &finding) < LISTED {
             sum.findings.push(finding);
-        } else if count_like(&sum.unlisted, &finding) < KEPT {
+        } else if finding.stands_for > 0 || count_like(&sum.unlisted, &finding) < KEPT {
             sum.unlisted.push(finding);
         } else {
-            sum.unlisted_origins.entry(finding.name().to_owned()).or_default().extend(finding.origin());
+            sum.unlisted_origins.add(&finding);
         }
     }
-    for (name, origins) in other.unlisted_origins {
-        sum.unlisted_origins.entry(name).or_default().extend(origins);
-    }
+    sum.unlisted_origins.merge(other.unlisted_origins);
     for (name, count) in other.undiagnosed {
         *sum.undiagnosed.entry(name).or_default() += count;
     }
