@@ -260,7 +260,7 @@ pub(crate) fn is_not_a_replica(read: &Operation<'_>) -> bool {
     read.outcome() == Outcome::Fail && read.error().is_some_and(|error| *error == "not-a-replica")
 }
 
-fn may_write(operation: &Operation<'_>) -> bool {
+pub(super) fn may_write(operation: &Operation<'_>) -> bool {
     Action::of(operation).writes() && Round::is_started_by(operation)
 }
 

@@ -43,7 +43,7 @@ use rustc_hash::{FxBuildHasher, FxHashMap, FxHashSet};
 use serde_json::Value;
 
 use super::faults::{Fault, faults};
-use super::final_reads::{QuietPeriods, SETTLE, Timing};
+use super::final_reads::{QuietPeriods, SETTLE, Timing, may_write};
 use super::proof::Tally;
 use super::sensitivity::{FaultKind, Scope, measure};
 use crate::collections::ids::{Id, IdVec, ids};
@@ -169,6 +169,8 @@ struct Object<'h> {
     elements: IdVec<ElementId, Element<'h>>,
     reads: IdVec<ReadId, Read<'h>>,
     members: Vec<ElementId>,
+    /// When its last write ended.
+    written_ns: Option<u64>,
     /// The elements in the last `replica-read` of any node.
     held: FxHashSet<&'h Value>,
     /// Whether replica reads decide the final state: one succeeded, and no later round of final reads outdates them.
@@ -191,7 +193,9 @@ impl<'h> Object<'h> {
         quiet: &QuietPeriods<'_>,
         findings: &mut Findings,
     ) -> Self {
-        let mut object = Self { key, ..Self::default() };
+        let writes = operations.iter().filter(|operation| may_write(operation));
+        let written_ns = writes.map(|write| write.end_ns().unwrap_or(write.start_ns())).max();
+        let mut object = Self { key, written_ns, ..Self::default() };
         let mut replicas: FxHashMap<&'h str, &'h Operation<'h>> = HashMap::default();
         let mut ids: FxHashMap<ValueKey<'h>, ElementId> = HashMap::default();
         for operation in operations.iter().filter(|operation| operation.f() == "add") {

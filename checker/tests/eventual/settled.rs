@@ -126,3 +126,15 @@ fn a_finding_says_how_long_the_test_waited() {
     let evaluation = evaluation("w1=1 +60 f1=1 f2=-", Deployment::OneHost);
     assert_eq!(evaluation.findings().next().unwrap().waited_ns, Some(60_200_000_000));
 }
+
+#[test]
+fn the_wait_for_a_lost_element_counts_from_the_last_write_of_its_set() {
+    let add = |history: HistoryBuilder, element: u64| history.invoke(0, "add", element).ok(0, element);
+    let mut events = (1..=2).fold(HistoryBuilder::new().on("k"), add).read(0, json!([2])).events();
+    for (event, second) in events.iter_mut().zip([0, 1, 9, 10, 70, 71]) {
+        event.time = second * 1_000_000_000;
+        event.via = (event.f == "read").then(|| FINAL.into());
+    }
+    let evaluation = evaluated(&events, &options("set", "eventual", false));
+    assert_eq!(evaluation.reports["set-full"].findings[0].waited_ns, Some(60_000_000_000));
+}

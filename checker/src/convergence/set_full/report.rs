@@ -171,8 +171,8 @@ impl Audit {
         let operation = |read: ReadId| object.reads[read].operation;
         let (add, read, seen) = (cited_add(element), operation(absent), element.last_present.map(operation));
         let finding = |name, facts| {
-            let added_ns = add.end_ns().unwrap_or(add.start_ns());
-            let waited_ns = read.is_marked_final().then(|| quiet.delay(read, added_ns).quiet_ns);
+            let written_ns = object.written_ns.filter(|&ns| read.is_marked_final() && ns <= read.start_ns());
+            let waited_ns = written_ns.map(|ns| quiet.delay(read, ns).quiet_ns);
             let finding = Finding::new(name, object.key, vec![add.index, read.index], facts);
             Finding { waited_ns, ..finding }.with_context(seen.map(|seen| seen.index))
         };
