@@ -211,8 +211,9 @@ impl Finding {
         let wrong = self.details.wrong.or(self.anomaly.ops.last().copied());
         // Final reads only reveal an anomaly of convergence.
         let earliest = self.anomaly.ops.first().copied().filter(|_| matches!(self.facts, Facts::Eventual(_)));
-        let is_final = matches!(self.diagnosis, Facts::Object(ObjectFacts::WrongFinalRead { .. }));
-        let missed = self.details.contradicts.filter(|_| is_final);
+        let is_loss =
+            matches!(self.diagnosis, Facts::Object(ObjectFacts::WrongFinalRead { other: None, .. }));
+        let missed = self.details.contradicts.filter(|_| is_loss);
         let first = missed.or(self.cause.and_then(Op::index)).or(earliest).or(wrong)?;
         let last = match self.facts {
             Facts::Eventual(EventualFacts::LostElement { last_seen, .. }) => last_seen.and_then(Op::index),

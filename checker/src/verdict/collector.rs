@@ -11,7 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde_json::Value;
 
 use crate::collections::index_sort::IndexSort;
-use crate::finding::{Finding, Note, NoteKind, Op};
+use crate::finding::{Facts, Finding, Note, NoteKind, Op};
 use crate::history::Key;
 use crate::verdict::interim::Interim;
 use crate::verdict::naming_share::CUT_SHORT;
@@ -79,6 +79,11 @@ impl Findings {
             .filter(|_| self.merges)
             .map(|cause| (finding.name().to_owned(), finding.anomaly.key.clone(), cause));
         if let Some(&earlier) = cause.as_ref().and_then(|cause| self.causes.get(cause)) {
+            let finding = Finding { cause: None, ..finding };
+            // Several reads show the same fault, but each wrong grant of an ID or a lock is a new one.
+            if matches!(finding.facts, Facts::Grant(_)) {
+                self.report.unlisted_origins.add(&finding);
+            }
             if let Some(at) = earlier {
                 self.report.findings[at].absorb(finding);
             }
@@ -263,7 +268,6 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::finding::Facts;
 
     fn distribution(values: &[u64]) -> Value {
         let mut findings = Findings::new();

@@ -18,7 +18,7 @@ use std::iter::repeat_n;
 use std::ops::Range;
 
 use growler_checker::Evaluation;
-use growler_checker::finding::Origin;
+use growler_checker::finding::{Finding, Origin, Severity};
 use growler_checker::history::Outcome;
 use growler_checker::verdict::stats::Stats;
 use growler_plan::{Plan, TOLD};
@@ -62,7 +62,7 @@ const PARTS: [&str; 3] = ["without faults", "under faults", "between faults"];
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(default)]
 pub struct Tally {
-    /// The number of findings.
+    /// The number of findings. A loss counts once for each element, and the number is an estimate if not all were dated.
     pub findings: u64,
     /// The number of operations that succeeded, without final reads.
     pub operations: u64,
@@ -91,12 +91,12 @@ impl Occurrences {
     /// Finds when the anomalies of `evaluation` showed. It reads the operations only if there are findings.
     #[must_use]
     pub fn of(evaluation: &Evaluation, operations: Operations<'_>, plan: &Plan) -> Self {
-        let origins = origins(evaluation);
-        if origins.is_empty() {
+        let dated = dated(evaluation);
+        if dated.is_empty() {
             return Self::default();
         }
         let faults = fault_periods(plan);
-        let mut spans = Spans::new(origins.values().flatten());
+        let mut spans = Spans::new(dated.values().flat_map(|dated| &dated.origins));
         let (mut served, mut samples) = ([0_u64; 2], [Vec::new(), Vec::new()]);
         operations.each_chunk(&mut |chunk| {
             for op in chunk {
@@ -110,12 +110,12 @@ impl Occurrences {
         });
         samples.iter_mut().for_each(|sample| sample.sort_unstable());
 
-        let parts = |(name, origins): (&String, &Vec<Origin>)| {
-            let times = Vec::from_iter(origins.iter().filter_map(|origin| spans.of(*origin)));
-            let total = count_of(name, evaluation).max(times.len() as u64);
-            (name.clone(), Part::all(&times, total, served, &faults, &samples))
+        let parts = |(name, dated): (&str, Dated)| {
+            let times = Vec::from_iter(dated.origins.iter().filter_map(|origin| spans.of(*origin)));
+            let total = dated.total(count_of(name, evaluation));
+            (name.to_owned(), Part::all(&times, total, served, &faults, &samples))
         };
-        Self(origins.iter().map(parts).collect())
+        Self(dated.into_iter().map(parts).collect())
     }
 
     /// What a baseline records of the anomaly `name`. `None` if its findings cite no operations.
@@ -232,22 +232,49 @@ fn chance(here: u64, there: u64, share: f64) -> f64 {
     distribution.zip(here.checked_sub(1)).map_or(1.0, |(distribution, fewer)| distribution.sf(fewer))
 }
 
-/// By name, the origin of each finding, for the check that found the most.
-fn origins(evaluation: &Evaluation) -> BTreeMap<String, Vec<Origin>> {
-    let mut most: BTreeMap<String, Vec<Origin>> = BTreeMap::new();
-    for report in evaluation.reports.values() {
-        let unlisted = report.unlisted_origins.iter();
-        let mut found = BTreeMap::from_iter(unlisted.map(|(name, all)| (name.to_owned(), all.to_vec())));
-        for finding in &report.findings {
-            // One finding covers all wrong parts of a response, such as the elements that a read of a set lacks.
-            let parts = finding.anomaly.dropped.first().map_or(1, |dropped| dropped.about.len().max(1));
-            let origins = finding.origins().flat_map(|origin| repeat_n(origin, parts));
-            found.entry(finding.name().to_owned()).or_default().extend(origins);
+/// The findings of one name whose origins a report knows.
+#[derive(Default)]
+struct Dated {
+    findings: u64,
+    /// One for each finding, or for each element that it lost.
+    origins: Vec<Origin>,
+}
+
+impl Dated {
+    fn add(&mut self, origins: impl Iterator<Item = Origin>, weight: usize) {
+        for origin in origins {
+            self.findings += 1;
+            self.origins.extend(repeat_n(origin, weight));
         }
-        found.retain(|name, origins| origins.len() > most.get(name).map_or(0, Vec::len));
+    }
+
+    /// How many origins there would be if all `counted` findings were dated.
+    fn total(&self, counted: u64) -> u64 {
+        self.origins.len() as u64 * counted.max(self.findings) / self.findings
+    }
+}
+
+/// By name, the dated findings of the check that has the most. None is empty.
+fn dated(evaluation: &Evaluation) -> BTreeMap<&str, Dated> {
+    let mut most: BTreeMap<&str, Dated> = BTreeMap::new();
+    for report in evaluation.reports.values() {
+        let mut found: BTreeMap<&str, Dated> = BTreeMap::new();
+        for (name, origins) in report.unlisted_origins.iter() {
+            found.entry(name).or_default().add(origins.iter().copied(), 1);
+        }
+        for finding in &report.findings {
+            found.entry(finding.name()).or_default().add(finding.origins(), weight(finding));
+        }
+        found.retain(|name, dated| dated.origins.len() > most.get(name).map_or(0, |most| most.origins.len()));
         most.append(&mut found);
     }
     most
+}
+
+/// A loss counts once for each element that its read lacks. A stale read counts once, because what it lacks depends on the load.
+fn weight(finding: &Finding) -> usize {
+    let parts = finding.anomaly.dropped.first().map_or(0, |dropped| dropped.about.len());
+    if Severity::of(finding.name()) == Severity::Lost { parts.max(1) } else { 1 }
 }
 
 /// The most findings that one check counted under this name, apart from those that were dated under a more specific one.

@@ -63,6 +63,19 @@ fn registers(every: u64) -> Run {
     checked("register", "linearizable", &history.events(), Vec::new())
 }
 
+/// A thousand IDs are generated, without faults. One in `every` is the same fallback.
+fn ids(every: u64) -> Run {
+    let generate = |history: HistoryBuilder, nth: u64| {
+        history.invoke(0, "generate", ()).ok(0, if nth.is_multiple_of(every) { 0 } else { nth })
+    };
+    checked(
+        "unique-ids",
+        "linearizable",
+        &(1..=1_000).fold(HistoryBuilder::new(), generate).events(),
+        Vec::new(),
+    )
+}
+
 fn assert_only_the_rise_fails(usual: &Run, worse: &Run) {
     for (before, now, verdict) in [(usual, worse, Violation), (worse, worse, Pass), (worse, usual, Pass)] {
         let results = gate(before, now.clone(), &[]);
@@ -85,4 +98,9 @@ fn a_rise_in_the_elements_that_each_read_lacks_fails() {
 #[test]
 fn a_rise_that_only_final_reads_reveal_fails() {
     assert_only_the_rise_fails(&registers(1_000), &registers(10));
+}
+
+#[test]
+fn a_rise_in_the_repeats_of_one_id_fails() {
+    assert_only_the_rise_fails(&ids(400), &ids(5));
 }
