@@ -80,7 +80,7 @@ impl Findings {
             .map(|cause| (finding.name().to_owned(), finding.anomaly.key.clone(), cause));
         if let Some(&earlier) = cause.as_ref().and_then(|cause| self.causes.get(cause)) {
             let finding = Finding { cause: None, ..finding };
-            // Several reads show the same fault, but each wrong grant of an ID or a lock is a new one.
+            // Reads with one cause reveal one event, but each wrong grant of an ID or a lock is an event of its own.
             if matches!(finding.facts, Facts::Grant(_)) {
                 self.report.unlisted_origins.add(&finding);
             }
