@@ -62,5 +62,5 @@ pub(crate) fn writes(state: FinalState<'_>, operation: &Operation<'_>) -> bool {
 /// When the last-invoked write of any object ended, or began if it has no end. 0 if there is no write.
 pub(crate) fn load_end_ns(state: FinalState<'_>, operations: &[Operation<'_>]) -> u64 {
     let last_write = operations.iter().rfind(|operation| writes(state, operation));
-    last_write.map_or(0, |write| write.end_ns().unwrap_or(write.start_ns()))
+    last_write.map_or(0, Operation::last_event_ns)
 }

@@ -140,7 +140,7 @@ impl<'h> QuietPeriods<'h> {
             }
         }
 
-        let written_ns = writes.iter().map(|write| write.end_ns().unwrap_or(write.start_ns())).max();
+        let written_ns = writes.iter().map(|write| write.last_event_ns()).max();
         let late = reads.iter().copied().filter(|read| written_ns.is_none_or(|ns| self.is_settled(read, ns)));
         let late: Vec<_> = late.collect();
         if late.is_empty() { marked } else { late }

@@ -194,7 +194,7 @@ impl<'h> Object<'h> {
         findings: &mut Findings,
     ) -> Self {
         let writes = operations.iter().filter(|operation| may_write(operation));
-        let written_ns = writes.map(|write| write.end_ns().unwrap_or(write.start_ns())).max();
+        let written_ns = writes.map(Operation::last_event_ns).max();
         let mut object = Self { key, written_ns, ..Self::default() };
         let mut replicas: FxHashMap<&'h str, &'h Operation<'h>> = HashMap::default();
         let mut ids: FxHashMap<ValueKey<'h>, ElementId> = HashMap::default();

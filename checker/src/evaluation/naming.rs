@@ -23,7 +23,6 @@ use crate::verdict::stats::Stats;
 pub(super) fn diagnose(history: &History<'_>, report: &mut Report, refine: impl FnOnce(&mut Report)) {
     let listed = report.findings.len();
     report.findings.append(&mut report.unlisted);
-    let before = counts(&report.findings);
     let old_names = Vec::from_iter(report.findings.iter().map(|finding| finding.name().to_owned()));
     diagnose_calls(history, &mut report.findings);
     refine(report);
@@ -32,7 +31,7 @@ pub(super) fn diagnose(history: &History<'_>, report: &mut Report, refine: impl 
             report.unlisted_origins.note_renamed(old_name, finding);
         }
     }
-    recount(report, &before, listed);
+    recount(report, &counts(old_names.iter().map(String::as_str)), listed);
 }
 
 fn diagnose_calls(history: &History<'_>, findings: &mut [Finding]) {
@@ -47,9 +46,9 @@ fn diagnose_calls(history: &History<'_>, findings: &mut [Finding]) {
     }
 }
 
-fn counts(findings: &[Finding]) -> BTreeMap<String, u64> {
+fn counts<'n>(names: impl Iterator<Item = &'n str>) -> BTreeMap<String, u64> {
     let mut counts = BTreeMap::new();
-    findings.iter().for_each(|finding| *counts.entry(finding.name().to_owned()).or_default() += 1);
+    names.for_each(|name| *counts.entry(name.to_owned()).or_default() += 1);
     counts
 }
 
@@ -58,7 +57,7 @@ fn counts(findings: &[Finding]) -> BTreeMap<String, u64> {
 ///
 /// The first `listed` findings stay listed, as does the first of each further class. The rest move to `unlisted`.
 fn recount(report: &mut Report, before: &BTreeMap<String, u64>, listed: usize) {
-    let mut after = counts(&report.findings);
+    let mut after = counts(report.findings.iter().map(Finding::name));
     // If some finding kept a name, it also represents the undiagnosed findings of that name.
     report.undiagnosed.retain(|name, _| !after.contains_key(name));
     // A check that lists all of its findings does not count them.
@@ -93,7 +92,7 @@ mod tests {
         report.findings =
             (0..20).map(|at| Finding::new("G2-item", None, vec![at], Facts::Unstated)).collect();
         report.stats.insert("G2-item".to_owned(), counted.into());
-        let before = counts(&report.findings);
+        let before = counts(report.findings.iter().map(Finding::name));
         report.findings[..renamed]
             .iter_mut()
             .for_each(|finding| finding.specialise("condition-check-ignored"));

@@ -31,7 +31,7 @@ pub(crate) struct Narrator<'a, 'h> {
 
 impl<'a, 'h> Narrator<'a, 'h> {
     pub(crate) fn new(operations: &'a [Operation<'h>]) -> Self {
-        Self { operations, timed: operations.iter().rev().any(|op| op.end_ns().unwrap_or(op.start_ns()) > 0) }
+        Self { operations, timed: operations.iter().rev().any(|op| op.last_event_ns() > 0) }
     }
 
     /// Looks up a cited operation. None for the initial state, or if the history has no such operation.

@@ -212,6 +212,12 @@ impl<'h> Operation<'h> {
         self.completion.map(|event| event.time.max(self.invocation.time))
     }
 
+    /// When it completed or, if it is still open, when it began.
+    #[must_use]
+    pub fn last_event_ns(&self) -> u64 {
+        self.end_ns().unwrap_or(self.start_ns())
+    }
+
     /// Its latency in ns, counted from the scheduled time under open-loop load. None if it is still open.
     #[must_use]
     pub fn latency_ns(&self) -> Option<u64> {

@@ -116,7 +116,7 @@ fn wrong_responses(contents: &Contents<'_>, findings: &[&Finding]) -> Option<(BT
 
 fn traits_of<'a>(op: &Operation<'a>, faults: &[&'a FaultEntry]) -> Traits<'a> {
     let mut traits = Traits::from_iter(op.node().map(Trait::Node));
-    let response_ns = op.end_ns().unwrap_or(op.start_ns());
+    let response_ns = op.last_event_ns();
     for fault in faults {
         let Some((from, to)) = fault.window(u64::MAX) else { continue };
         let is_target = fault.targets.iter().any(|target| Some(target.as_str()) == op.node());

@@ -368,7 +368,7 @@ fn moment_of(
 
     let proof = steps.iter().filter(|step| step.proof).map(|step| &step.op);
     let start = proof.clone().map(Operation::start_ns).min();
-    let end = proof.map(moment::last_time).max();
+    let end = proof.map(Operation::last_event_ns).max();
     moment::of(contents, finding, details).or(start.zip(end))
 }
 

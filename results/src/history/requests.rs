@@ -172,7 +172,7 @@ impl RequestCollector {
         self.chunk_start = self.requests.count();
         self.requests.newer.reserve(operations.len());
         for op in operations {
-            let end_ns = op.end_ns().unwrap_or(op.start_ns());
+            let end_ns = op.last_event_ns();
             let span = self.requests.span.get_or_insert(op.start_ns()..end_ns);
             *span = span.start.min(op.start_ns())..span.end.max(end_ns.saturating_add(1));
             self.requests.has_times |= end_ns > op.start_ns();

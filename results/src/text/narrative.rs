@@ -70,7 +70,7 @@ pub(crate) fn tell<'a>(
     steps.truncate(shown);
     steps.index_sort_by_key(|step| step.op.invocation.index);
     let from = steps.iter().map(|s| s.op.start_ns()).min()?;
-    let to = steps.iter().map(|s| s.op.end_ns().unwrap_or(s.op.start_ns())).max()?;
+    let to = steps.iter().map(|s| s.op.last_event_ns()).max()?;
     let faults = plan.into_iter().flat_map(|plan| &plan.faults);
     let faults = faults.filter(|fault| fault.overlaps(from, to, run_end_ns)).collect();
     Some(Story { steps, omitted, faults, span: (from, to) })

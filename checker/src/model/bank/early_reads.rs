@@ -127,7 +127,7 @@ impl<'a, 'h> Subject<'a, 'h> {
     fn last_write_ns(&self) -> u64 {
         let writes = self.operations.iter().filter(|op| matches!(op.f(), OPEN_ACCOUNT | "transfer"));
         let applied = writes.filter(|write| write.outcome() != Outcome::Fail);
-        applied.map(|write| write.end_ns().unwrap_or(write.start_ns())).max().unwrap_or(0)
+        applied.map(Operation::last_event_ns).max().unwrap_or(0)
     }
 
     fn must_be_current(&self, read: &Operation<'_>) -> bool {

@@ -2,7 +2,7 @@
 
 use growler_plan::FaultEntry;
 
-use super::{Occurrence, RECENT_NS, Situation, Step, moment, qualified_title, titles, titles_in_sequence};
+use super::{Occurrence, RECENT_NS, Situation, Step, qualified_title, titles, titles_in_sequence};
 use crate::text::words::duration;
 
 impl Situation<'_> {
@@ -10,7 +10,7 @@ impl Situation<'_> {
     fn during_and_between(&self) -> (Vec<&FaultEntry>, Vec<&FaultEntry>) {
         let meets = |fault: &FaultEntry, step: &Step<'_>| {
             let start = step.op.start_ns().max(self.span.0);
-            let end = moment::last_time(&step.op).min(self.span.1);
+            let end = step.op.last_event_ns().min(self.span.1);
             start <= end && fault.overlaps(start, end, u64::MAX)
         };
         self.active.iter().partition(|fault| match &self.occurrence {

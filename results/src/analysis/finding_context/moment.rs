@@ -28,7 +28,7 @@ pub(super) fn of(contents: &Contents<'_>, finding: &Finding, details: &Details) 
     let wrong = first_wrong(contents, facts, details)?;
     // A later response may be cited as evidence, long after the moment.
     let contradicted = details.contradicts.and_then(|index| contents.operation(index));
-    let contradicted = contradicted.filter(|other| other.start_ns() <= last_time(wrong));
+    let contradicted = contradicted.filter(|other| other.start_ns() <= wrong.last_event_ns());
 
     let earlier = contents.proof(anomaly).into_iter().filter(|other| other.call < wrong.call);
     let last_right = earlier.max_by_key(|other| other.call);
@@ -92,9 +92,5 @@ pub(super) fn element_reads<'h>(contents: &Contents<'h>, details: &Details) -> O
 }
 
 fn span(one: &Operation<'_>, other: &Operation<'_>) -> (u64, u64) {
-    (one.start_ns().min(other.start_ns()), last_time(one).max(last_time(other)))
-}
-
-pub(super) fn last_time(op: &Operation<'_>) -> u64 {
-    op.end_ns().unwrap_or(op.start_ns())
+    (one.start_ns().min(other.start_ns()), one.last_event_ns().max(other.last_event_ns()))
 }

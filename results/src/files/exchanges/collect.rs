@@ -173,7 +173,7 @@ impl Collector<'_> {
 
         // Choose candidates from the history first, because reading the log is expensive.
         let overlapping = proof.iter().flat_map(|&at| {
-            let (start, end) = (all[at].start_ns(), all[at].end_ns().unwrap_or(all[at].start_ns()));
+            let (start, end) = (all[at].start_ns(), all[at].last_event_ns());
             let around = all[at.saturating_sub(1_000)..].iter().take_while(move |op| op.start_ns() <= end);
             around.filter(move |op| op.end_ns().is_some_and(|other_end| other_end >= start))
         });

@@ -113,7 +113,7 @@ fn rows(anomaly: &Anomaly, answers: &[Operation<'_>], wrong: &[u64]) -> Vec<Row>
     let row = |(op, cells): (&Operation<'_>, Cells)| Row {
         node: clipped(&cells::source(op)),
         cells,
-        read: seconds(op.end_ns().unwrap_or(op.start_ns())),
+        read: seconds(op.last_event_ns()),
         index: op.invocation.index,
         is_wrong: wrong.contains(&op.index),
         proof: anomaly.ops.contains(&op.invocation.index),

@@ -82,7 +82,7 @@ impl Annotations {
             let ops = contents.proof(anomaly);
             // A finding without operations is about the whole run.
             let from = ops.iter().map(|op| op.start_ns()).min().unwrap_or(0);
-            let to = ops.iter().map(|op| op.end_ns().unwrap_or(op.start_ns())).max().unwrap_or(end_ns);
+            let to = ops.iter().map(|op| op.last_event_ns()).max().unwrap_or(end_ns);
             let args = json!({
                 "finding": number,
                 "check": finding.check,

@@ -25,7 +25,7 @@ impl Quote {
         let who = if op.invocation.client.is_some() { "client" } else { "process" };
         let who = op.session().map_or_else(|| "a client".to_owned(), |number| format!("{who} {number}"));
         let node = op.node().map(|node| format!(" through {}", text(node))).unwrap_or_default();
-        let when = if op.end_ns().unwrap_or(op.start_ns()) > 0 {
+        let when = if op.last_event_ns() > 0 {
             seconds(op.start_ns()).replace(' ', "\u{a0}")
         } else {
             format!("event {}", op.index)

@@ -211,7 +211,7 @@ fn record_cells(Delivery { poll, record }: &Delivery<'_>) -> RecordCells {
         event: word(&record.event),
         old: json(&record.old),
         new: json(&record.new),
-        poll: Link::new(poll, seconds(poll.end_ns().unwrap_or(poll.start_ns()))),
+        poll: Link::new(poll, seconds(poll.last_event_ns())),
     }
 }
 

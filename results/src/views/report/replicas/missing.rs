@@ -129,7 +129,7 @@ fn write_row(
         let names: Vec<String> = of.map(|(answer, _)| clipped(&source(answer))).collect();
         join_and(&names, "and")
     };
-    let end = op.end_ns().unwrap_or(op.start_ns());
+    let end = op.last_event_ns();
     let faults = plan.into_iter().flat_map(|plan| &plan.faults);
     let mut meanwhile: Vec<String> = faults
         .filter(|fault| fault.overlaps(op.start_ns(), end, run_ns))

@@ -138,7 +138,7 @@ impl Ranking {
 /// The nanoseconds between the operation and the closest of the sorted times `moments`; 0 if one falls within it. `None`
 /// if `moments` is empty.
 fn distance(moments: &[u64], op: &Operation<'_>) -> Option<u64> {
-    let (start, end) = (op.start_ns(), op.end_ns().unwrap_or(op.start_ns()));
+    let (start, end) = (op.start_ns(), op.last_event_ns());
     let (before, after) = moments.split_at(moments.partition_point(|&moment| moment < start));
     let since = before.last().map(|moment| start - moment);
     since.into_iter().chain(after.first().map(|moment| moment.saturating_sub(end))).min()
