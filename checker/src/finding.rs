@@ -26,6 +26,7 @@ pub mod facts;
 mod narrator;
 mod note;
 mod op;
+mod origin;
 pub mod phrase;
 pub mod register_parts;
 mod rule_fields;
@@ -35,6 +36,7 @@ pub use facts::Facts;
 pub(crate) use narrator::Narrator;
 pub use note::{Note, NoteKind};
 pub use op::Op;
+pub use origin::Origin;
 use serde::{Deserialize, Serialize};
 
 use crate::anomaly::Anomaly;
@@ -43,8 +45,6 @@ pub use crate::anomaly::descriptor::Severity;
 use crate::history::Key;
 use absence::Absence;
 use details::Details;
-use facts::eventual::EventualFacts;
-use facts::object::ObjectFacts;
 use op::Cites;
 
 /// A violation with its proof and diagnosis. One finding covers all wrong responses that have the same cause.
@@ -75,6 +75,9 @@ pub struct Finding {
     /// If it is a sample: the number of findings that directly followed it under its first name, and were only counted.
     #[serde(skip)]
     pub(crate) stands_for: u64,
+    /// Later findings like this one that have no proof, but an origin of their own. They share whatever name this one gets.
+    #[serde(skip)]
+    pub(crate) recurrences: Vec<Origin>,
     /// The names of other anomalies that would explain the same responses. `--allow` and `--expect` do not match them. Absent if
     /// there are none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -160,16 +163,6 @@ pub enum Verification {
     Refuted,
 }
 
-/// The operations, by index, between which an anomaly arose.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Origin {
-    /// The operation at fault, such as the write that was lost, or else the wrong response.
-    pub first: u64,
-    /// The anomaly existed when this operation's key was next read. It is the wrong response, or the last operation that had a lost
-    /// element.
-    pub last: u64,
-}
-
 impl Finding {
     /// A finding of the anomaly `name` on `key`. Its proof is the operations with the indexes `ops`, sorted and deduplicated.
     pub(crate) fn new(name: &str, key: Option<&Key>, ops: Vec<u64>, facts: impl Into<Facts>) -> Self {
@@ -188,6 +181,7 @@ impl Finding {
             absence: None,
             count: 1,
             stands_for: 0,
+            recurrences: Vec::new(),
             also_fits: Vec::new(),
             general_names: Vec::new(),
             undiagnosed: false,
@@ -199,27 +193,6 @@ impl Finding {
             baseline: None,
             workload: None,
         }
-    }
-
-    /// When the anomaly arose, once for this finding and once for each that it stands for. Empty if it cites no operation.
-    pub fn origins(&self) -> impl Iterator<Item = Origin> {
-        let stands_for = self.stands_for;
-        self.origin().into_iter().flat_map(move |origin| (0..=stands_for).map(move |_| origin))
-    }
-
-    fn origin(&self) -> Option<Origin> {
-        let wrong = self.details.wrong.or(self.anomaly.ops.last().copied());
-        // Final reads only reveal an anomaly of convergence.
-        let earliest = self.anomaly.ops.first().copied().filter(|_| matches!(self.facts, Facts::Eventual(_)));
-        let is_loss =
-            matches!(self.diagnosis, Facts::Object(ObjectFacts::WrongFinalRead { other: None, .. }));
-        let missed = self.details.contradicts.filter(|_| is_loss);
-        let first = missed.or(self.cause.and_then(Op::index)).or(earliest).or(wrong)?;
-        let last = match self.facts {
-            Facts::Eventual(EventualFacts::LostElement { last_seen, .. }) => last_seen.and_then(Op::index),
-            _ => wrong,
-        };
-        Some(Origin { first, last: last.map_or(first, |last| last.max(first)) })
     }
 
     /// Adds operations, by index, to the anomaly's context, which helps a reader but proves nothing. Skips those in the proof.
@@ -268,6 +241,7 @@ impl Finding {
         self.count += other.count;
         self.absence = Absence::merged(self.absence, other.absence);
         self.anomaly.dropped.extend(other.anomaly.dropped);
+        self.recurrences.extend(other.recurrences);
     }
 
     /// Its name in `growler list anomalies`.

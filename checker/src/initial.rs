@@ -13,7 +13,7 @@ use serde_json::Value;
 
 use crate::anomaly::Anomaly;
 use crate::collections::ids::Id;
-use crate::finding::Op;
+use crate::finding::{Op, Origin};
 use crate::history::{Event, EventType, INITIAL_NODE, Key, Objects, Process};
 use crate::model::descriptor::{Calls, Initial};
 use crate::model::descriptor_of;
@@ -123,6 +123,10 @@ impl Begun {
             finding.each_cited(&mut |op| {
                 *op = op.index().and_then(|at| self.own(at)).map_or(Op::Initial, Op::Index);
             });
+            for Origin { cause, earliest, shown, .. } in &mut finding.recurrences {
+                *shown = self.own(*shown).unwrap_or(self.first);
+                [*cause, *earliest] = [*cause, *earliest].map(|at| self.own(at).unwrap_or(*shown));
+            }
         }
         for reach in &mut report.reach {
             let initial = self.keys.iter().filter(|key| **key == reach.key).count() as u64;

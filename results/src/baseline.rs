@@ -24,6 +24,7 @@ mod digest;
 mod failures;
 mod frequency;
 mod gate;
+mod incidents;
 mod marking;
 mod notes;
 mod record;

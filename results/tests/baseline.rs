@@ -3,6 +3,7 @@
 mod attempts;
 mod file;
 mod frequencies;
+mod lossy_server;
 mod maintenance;
 mod regressions;
 mod timeouts;

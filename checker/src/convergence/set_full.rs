@@ -397,6 +397,17 @@ impl<'h> Object<'h> {
         self.elements.iter().map(latency_ms).max().unwrap_or(0) * NANOSECONDS_PER_MS
     }
 
+    /// The first read after the last one with a lost element, apart from those that the set's lag of `lag_ns` explains.
+    fn first_miss(&self, element: &Element<'_>, lag_ns: u64) -> Option<&'h Operation<'h>> {
+        let known = element.known?;
+        let reads = &self.reads.iter().as_slice()[element.last_present.map_or(0, |seen| seen.index() + 1)..];
+        let is_early = |read: &Read<'_>| {
+            read.operation.call < known.position
+                || read.operation.start_ns() < known.time.saturating_add(lag_ns)
+        };
+        Some(reads.get(reads.partition_point(is_early))?.operation)
+    }
+
     /// Why the read `absent`, which may lag, does not prove that an element is lost. `None` if it does prove that.
     /// `lag_ns` is the set's greatest stable latency, and `quiet` says when faults were active and writes had stopped.
     fn why_not_lost(

@@ -123,7 +123,10 @@ mod tests {
 
         let dated = |name| {
             let all = report.findings.iter().chain(&report.unlisted);
-            all.filter(|finding| finding.name() == name).flat_map(Finding::origins).count()
+            all.filter(|finding| finding.name() == name)
+                .flat_map(Finding::origins)
+                .map(|origin| origin.findings)
+                .sum::<u64>()
         };
         assert_eq!((dated("G2-item"), dated("condition-check-ignored")), (2_047, 2_953));
         let counted = report.stats.count_of_anomaly("G2-item").unwrap();

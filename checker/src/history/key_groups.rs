@@ -15,15 +15,12 @@ const NO_KEY: u32 = u32::MAX;
 
 /// The error for an operation whose keys are not known, so that it may concern any key.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct UnknownKeys;
+pub struct UnknownKeys;
 
 /// Calls `visit` with the hash of each key that an operation touches, whatever its outcome: its own `key`, or the keys in a
 /// transaction's steps. A key may be visited several times. Fails for an index read, and if a step's key is neither an integer
 /// nor a string.
-pub(crate) fn connected_keys(
-    operation: &Operation<'_>,
-    visit: &mut impl FnMut(u32),
-) -> Result<(), UnknownKeys> {
+pub fn connected_keys(operation: &Operation<'_>, visit: &mut impl FnMut(u32)) -> Result<(), UnknownKeys> {
     // An index read counts as a read of every item in the index.
     if operation.f() == INDEX_READ {
         return Err(UnknownKeys);

@@ -25,8 +25,10 @@ use serde_json::Value;
 
 use super::semantics::ObjectKind;
 use crate::finding::absence::Absence;
-use crate::finding::{Facts, Finding, Op};
+use crate::finding::{Facts, Finding, Op, Origin};
+use crate::history::key_groups::hash_of;
 use crate::history::{Event, Moment, Operation, Outcome};
+use crate::verdict::Dropped;
 
 /// One defect of an object, such as a lost write: its anomaly name, the wrong responses that it explains, and what later checks
 /// must ignore because of it.
@@ -92,6 +94,12 @@ impl Cause<'_> {
         let mut cited = Vec::new();
         finding.each_cited(&mut |op| cited.extend(op.index()));
         finding.with_context(cited).caused_by(culprit)
+    }
+
+    /// When it arose, for a cause that gets no finding. `dropped` is what it excluded.
+    pub(crate) fn origin(&self, operations: &[Operation<'_>], dropped: &[Dropped]) -> Origin {
+        let first = &operations[self.responses[0]];
+        Origin::new(hash_of(first.key()), operations[self.culprit].index, first.index, dropped)
     }
 }
 

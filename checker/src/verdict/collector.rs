@@ -320,9 +320,13 @@ mod tests {
 
         let origins =
             Vec::from_iter(report.findings.iter().chain(&report.unlisted).flat_map(Finding::origins));
-        assert_eq!(origins.len() as u64, 10 * EACH);
+        assert_eq!(origins.iter().map(|origin| origin.findings).sum::<u64>(), 10 * EACH);
         for incident in 0..10 {
-            let count = origins.iter().filter(|origin| origin.first == incident).count() as u64;
+            let count = origins
+                .iter()
+                .filter(|origin| origin.cause == incident)
+                .map(|origin| origin.findings)
+                .sum::<u64>();
             assert!(count.abs_diff(EACH) <= 128, "{count} findings in incident {incident}");
         }
     }

@@ -37,7 +37,7 @@ impl UnlistedOrigins {
 
     /// Records that a diagnosis has renamed a finding that was counted as `old_name`.
     pub(crate) fn note_renamed(&mut self, old_name: &str, finding: &Finding) {
-        self.of(old_name).renamed += finding.stands_for;
+        self.of(old_name).renamed += finding.stands_for + finding.recurrences.len() as u64;
     }
 
     pub(crate) fn merge(&mut self, other: Self) {

@@ -48,6 +48,10 @@ pub struct Changes {
     /// Those of `known` for which the baseline has no counts, so that a rise would go unnoticed. Absent if there are none.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub uncounted: Vec<String>,
+    /// Those of `known` that were far more frequent, but in so few incidents or so briefly that chance can explain it. Absent if there
+    /// are none.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub possible_rises: Vec<Change>,
     /// The number of cases that failed as recorded.
     pub known_cases: usize,
     /// The number of cases in the sweep; 0 for a workload without cases.

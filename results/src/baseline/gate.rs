@@ -26,7 +26,7 @@ use serde::{Deserialize, Serialize};
 
 use super::case_rules::CaseRules;
 use super::changes::{Change, Changes};
-use super::frequency::Occurrences;
+use super::frequency::{Occurrences, Rise};
 use super::record::{CHECK_OF_CASES, Record, case_outcomes, failure_of};
 use super::{causes, marking, revision};
 
@@ -58,7 +58,7 @@ pub struct Gate {
     pub record: Record,
     /// By name, how much more frequent than in the baseline an anomaly has become.
     #[serde(skip)]
-    rises: BTreeMap<String, String>,
+    rises: BTreeMap<String, Rise>,
 }
 
 fn is_zero(count: &usize) -> bool {
@@ -237,7 +237,7 @@ impl Gate {
         }
     }
 
-    /// The gate in which each recorded anomaly that has become far more frequent is no longer known.
+    /// The gate in which each recorded anomaly that has become more frequent than chance can explain is no longer known.
     pub(crate) fn without_risen(&self, occurrences: &Occurrences) -> Cow<'_, Self> {
         let recorded =
             self.record.frequencies.iter().filter(|(name, _)| self.record.anomalies.contains(*name));
@@ -245,7 +245,9 @@ impl Gate {
             recorded.filter_map(|(name, before)| Some((name.clone(), occurrences.rise(name, before)?)));
         let mut gate = Cow::Borrowed(self);
         for (name, rise) in rises {
-            gate.to_mut().record.anomalies.remove(&name);
+            if rise.fails {
+                gate.to_mut().record.anomalies.remove(&name);
+            }
             gate.to_mut().rises.insert(name, rise);
         }
         gate
@@ -315,11 +317,13 @@ impl Gate {
 
         let change = |name: &String| Change {
             name: name.clone(),
-            rise: self.rises.get(name).cloned(),
+            rise: self.rises.get(name).map(|rise| rise.figures.clone()),
             ..Change::default()
         };
         changes.new.extend(now.difference(before).map(change));
         changes.known.extend(now.intersection(before).cloned());
+        let possible = now.intersection(before).filter(|name| self.rises.contains_key(*name) && !self.update);
+        changes.possible_rises.extend(possible.map(change));
         let is_covered = |name, now| self.record.frequencies.get(name).is_some_and(|known| known.covers(now));
         let counted = observed.frequencies.iter().filter(|(name, _)| before.contains(*name) && !self.update);
         changes

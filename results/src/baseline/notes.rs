@@ -90,6 +90,9 @@ fn next_steps(run: &Changes, is_worse: bool) -> Vec<Note> {
             RECORD_THEM,
         ));
     }
+    for rise in &run.possible_rises {
+        notes.push(Note::plain(format!("chance can explain a rise of {rise}; a longer run may tell")));
+    }
     if has_losses && !run.update {
         notes
             .push(Note::advice("if the server is meant to support less, accept that with --baseline-update"));

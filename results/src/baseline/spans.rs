@@ -1,102 +1,123 @@
 //! Finds the time in which each finding arose.
 //!
-//! A final read only reveals what happened earlier, so a finding whose origin is one begins with the last write of its key.
+//! A final read only reveals what happened earlier. So a finding that blames one begins with the first operation of its proof or, if
+//! that is a final read too, with the last write of its key.
 
 use std::collections::BTreeMap;
-use std::ops::Range;
 
 use growler_checker::evaluation::details::is_write;
 use growler_checker::finding::Origin;
-use growler_checker::history::{Key, Operation, Outcome};
+use growler_checker::history::key_groups::connected_keys;
+use growler_checker::history::{Operation, Outcome};
 
 /// False for final reads and checkpoints, which only reveal what happened before them.
 pub(super) fn is_load(op: &Operation<'_>) -> bool {
     !op.is_marked_final() && !op.is_provisional()
 }
 
+/// The time in which some findings arose.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) struct Span {
+    pub(super) from_ns: u64,
+    /// When the first wrong response ended.
+    pub(super) to_ns: u64,
+    /// Whether that response is part of the load, and not a final read.
+    pub(super) is_shown_in_load: bool,
+    pub(super) findings: u64,
+}
+
+#[derive(Clone, Copy)]
+struct Times {
+    start_ns: u64,
+    end_ns: u64,
+    is_load: bool,
+}
+
 pub(super) struct Spans {
-    /// For each operation of an [`Origin`], by index: from its start to that of the next read of its key. Empty if none follows.
-    until_read: BTreeMap<u64, Option<Range<u64>>>,
-    /// Those operations that no read has followed yet, by key.
-    unread: BTreeMap<Option<Key>, Vec<u64>>,
-    /// The start of each key's latest write that may have been applied.
-    last_writes: BTreeMap<Option<Key>, u64>,
+    /// The operations of the origins, by index.
+    cited: BTreeMap<u64, Option<Times>>,
+    /// For the key of each origin, the start of its latest write that may have been applied.
+    last_writes: BTreeMap<u32, Option<u64>>,
 }
 
 impl Spans {
     pub(super) fn new<'o>(origins: impl Iterator<Item = &'o Origin>) -> Self {
-        let until_read = origins.flat_map(|origin| [(origin.first, None), (origin.last, None)]).collect();
-        Self { until_read, unread: BTreeMap::new(), last_writes: BTreeMap::new() }
+        let mut spans = Self { cited: BTreeMap::new(), last_writes: BTreeMap::new() };
+        for origin in origins {
+            spans.cited.extend([origin.cause, origin.earliest, origin.shown].map(|index| (index, None)));
+            spans.last_writes.insert(origin.key, None);
+        }
+        spans
     }
 
     /// Takes the next operation.
     pub(super) fn add(&mut self, op: &Operation<'_>) {
-        let (now, key) = (op.start_ns(), &op.invocation.key);
-        if op.f() == "read" && op.outcome() == Outcome::Ok {
-            for index in self.unread.remove(key).unwrap_or_default() {
-                self.until_read.get_mut(&index).into_iter().flatten().for_each(|span| span.end = now);
-            }
-        } else if is_write(op) && op.outcome() != Outcome::Fail && is_load(op) {
-            self.last_writes.insert(key.clone(), now);
-        }
-        if let Some(span) = self.until_read.get_mut(&op.index) {
-            let last_write = self.last_writes.get(key).filter(|_| !is_load(op));
-            *span = Some(last_write.copied().unwrap_or(now)..now);
-            self.unread.entry(key.clone()).or_default().push(op.index);
+        let times = Times { start_ns: op.start_ns(), end_ns: op.last_event_ns(), is_load: is_load(op) };
+        self.cited.entry(op.index).and_modify(|cited| *cited = Some(times));
+        if times.is_load && is_write(op) && op.outcome() != Outcome::Fail {
+            let mut note =
+                |key| _ = self.last_writes.entry(key).and_modify(|last| *last = Some(times.start_ns));
+            // Only reads and malformed transactions have unknown keys.
+            _ = connected_keys(op, &mut note);
         }
     }
 
-    pub(super) fn of(&self, origin: Origin) -> Option<Range<u64>> {
-        let span = |index| self.until_read.get(&index)?.as_ref();
-        Some(span(origin.first)?.start..span(origin.last).map_or(u64::MAX, |last| last.end))
+    /// The span of this many `findings`. `None` if the history lacks their wrong response.
+    pub(super) fn of(&self, origin: &Origin, findings: u64) -> Option<Span> {
+        let times = |index| *self.cited.get(&index)?;
+        let shown = times(origin.shown)?;
+        let cause = [origin.cause, origin.earliest].into_iter().filter_map(times).find(|times| times.is_load);
+        let from_ns = cause.map(|cause| cause.start_ns).or_else(|| *self.last_writes.get(&origin.key)?);
+        Some(Span {
+            from_ns: from_ns.unwrap_or(u64::MAX).min(shown.start_ns),
+            to_ns: shown.end_ns,
+            is_shown_in_load: shown.is_load,
+            findings,
+        })
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use growler_checker::history::key_groups::hash_of;
     use growler_checker::history::{Event, History};
     use serde_json::json;
 
     use super::*;
 
-    /// An operation's function, key, outcome, time and `via`.
-    type Step<'a> = (&'a str, &'a str, &'a str, u64, Option<&'a str>);
-
-    /// The span of a finding whose origin is the `nth` step.
-    fn span_of(nth: u64, steps: [Step<'_>; 3]) -> Option<Range<u64>> {
+    #[test]
+    fn a_span_begins_with_the_first_that_is_known_of_the_cause_the_proof_and_the_last_write() {
+        let operations = [
+            json!({"f": "write", "key": "a"}),
+            json!({"f": "write", "key": "a"}),
+            json!({"f": "txn", "value": [["append", "b", 1]]}),
+            json!({"f": "read", "key": "a"}),
+            json!({"f": "read", "key": "a", "via": "final"}),
+            json!({"f": "txn", "value": [["r", "b", null]], "via": "final"}),
+        ];
         let mut events: Vec<Event> = Vec::new();
-        for (f, key, outcome, time, via) in steps {
-            for kind in ["invoke", outcome] {
-                let mut event = json!({"index": events.len(), "time": time, "process": 0, "type": kind, "f": f, "key": key});
-                via.iter().for_each(|via| event["via"] = json!(via));
+        for mut event in operations {
+            for kind in ["invoke", "ok"] {
+                (event["index"], event["time"]) = (json!(events.len()), json!(events.len()));
+                (event["process"], event["type"]) = (json!(0), json!(kind));
                 events.push(serde_json::from_str(&event.to_string()).unwrap());
             }
         }
-        let origin = Origin { first: 2 * nth, last: 2 * nth };
-        let mut spans = Spans::new([origin].iter());
-        History::new(&events).unwrap().operations().iter().for_each(|op| spans.add(op));
-        spans.of(origin)
-    }
 
-    #[test]
-    fn a_span_ends_with_the_next_read_of_its_key() {
-        for (what, later, expected) in [
-            ("a read", ("read", "a", "ok", 2, None), 2),
-            ("a read that failed", ("read", "a", "fail", 2, None), 11),
-            ("a read of another key", ("read", "b", "ok", 2, None), 11),
-            ("a write", ("add", "a", "ok", 2, None), 11),
+        for (what, key, [cause, earliest, shown], expected) in [
+            ("a write at fault", "a", [2, 0, 6], (2, 7, true)),
+            ("a read at fault", "a", [6, 0, 6], (6, 7, true)),
+            ("a write that a final read misses", "a", [8, 0, 8], (0, 9, false)),
+            ("a final read alone", "a", [8, 8, 8], (2, 9, false)),
+            ("a final transaction alone", "b", [10, 10, 10], (4, 11, false)),
+            ("a key that nobody wrote", "c", [10, 10, 10], (10, 11, false)),
         ] {
-            let steps = [("add", "a", "ok", 1, None), later, ("read", "a", "ok", 11, None)];
-            assert_eq!(span_of(0, steps), Some(1..expected), "{what}");
-        }
-    }
-
-    #[test]
-    fn what_a_final_read_reveals_arose_with_the_last_write_of_its_key() {
-        for (via, expected) in [(Some("final"), 1), (None, 11)] {
-            let steps =
-                [("add", "a", "ok", 1, None), ("add", "b", "ok", 2, None), ("read", "a", "ok", 11, via)];
-            assert_eq!(span_of(2, steps), Some(expected..11), "{via:?}");
+            let origin =
+                Origin { cause, earliest, shown, key: hash_of(Some(&key.into())), findings: 1, elements: 1 };
+            let mut spans = Spans::new([origin].iter());
+            History::new(&events).unwrap().operations().iter().for_each(|op| spans.add(op));
+            let span = spans.of(&origin, 1).unwrap();
+            assert_eq!((span.from_ns, span.to_ns, span.is_shown_in_load), expected, "{what}");
         }
     }
 }

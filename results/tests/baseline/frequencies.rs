@@ -5,13 +5,20 @@ use growler_checker::history::{Event, History, HistoryBuilder};
 use growler_plan::{FaultEntry, Plan};
 use growler_results::history::long::Operations;
 
+use super::lossy_server::LossyServer;
 use super::*;
 
 fn checked(model: &str, promise: &str, events: &[Event], faults: Vec<FaultEntry>) -> Run {
+    checked_with(&options(model, promise), events, faults)
+}
+
+fn options(model: &str, promise: &str) -> Options {
+    Options { model: Some(model.to_owned()), promise: Some(promise.to_owned()), ..Options::default() }
+}
+
+fn checked_with(options: &Options, events: &[Event], faults: Vec<FaultEntry>) -> Run {
     let history = History::new(events).unwrap();
-    let options =
-        Options { model: Some(model.to_owned()), promise: Some(promise.to_owned()), ..Options::default() };
-    let evaluation = evaluate(&history, &options).unwrap();
+    let evaluation = evaluate(&history, options).unwrap();
     let plan = Plan { faults, ..Plan::default() };
     let occurrences = Occurrences::of(&evaluation, Operations::Short(history.operations()), &plan);
     Run { evaluation, occurrences, ..Run::default() }
@@ -103,4 +110,108 @@ fn a_rise_that_only_final_reads_reveal_fails() {
 #[test]
 fn a_rise_in_the_repeats_of_one_id_fails() {
     assert_only_the_rise_fails(&ids(400), &ids(5));
+}
+
+const MODELS: [(&str, &str); 4] = [
+    ("set", "eventual"),
+    ("set", "linearizable"),
+    ("register", "linearizable"),
+    ("list-append", "strict-serializable"),
+];
+
+/// Each crash follows the writes of all active keys.
+const CRASHES: [u64; 3] = [900, 1_700, 2_900];
+
+fn served(server: LossyServer, promise: &str) -> Run {
+    checked(server.model, promise, &server.history(), server.faults())
+}
+
+/// The known anomalies of `now` whose rise fails the gate, and those whose rise may be chance.
+fn rises(before: &Run, now: &Run) -> [Vec<String>; 2] {
+    let changes = gate(before, now.clone(), &[]).baseline.unwrap();
+    [changes.new, changes.possible_rises].map(|list| {
+        list.into_iter().filter(|change| change.rise.is_some()).map(|one| one.to_string()).collect()
+    })
+}
+
+#[test]
+fn one_crash_that_loses_everything_may_be_chance() {
+    for (model, promise) in MODELS {
+        let usual = LossyServer { crashes: &CRASHES, ..LossyServer::new(model) };
+        for wipes in [&CRASHES[1..2], &CRASHES[2..]] {
+            let [failing, _] =
+                rises(&served(usual, promise), &served(LossyServer { wipes, ..usual }, promise));
+            assert_eq!(failing, [""; 0], "{model}, {promise}, {wipes:?}");
+        }
+    }
+}
+
+#[test]
+fn a_gate_mentions_a_rise_that_may_be_chance() {
+    let usual = LossyServer { crashes: &CRASHES, ..LossyServer::new("set") };
+    let wiped = served(LossyServer { wipes: &CRASHES[2..], ..usual }, "eventual");
+    let results = gate(&served(usual, "eventual"), wiped, &[]);
+    assert_eq!(results.verdict, Pass);
+    assert_eq!(
+        Digest::of(results.baseline.as_slice()).unwrap().details().last().unwrap(),
+        "chance can explain a rise of lost-element: 1\u{202f}452 during 330 operations under faults, up from 6 during 330; a longer run may tell"
+    );
+}
+
+#[test]
+fn three_crashes_that_each_lose_everything_fail() {
+    for promise in ["eventual", "linearizable"] {
+        let usual = LossyServer { crashes: &CRASHES, ..LossyServer::new("set") };
+        let worse = LossyServer { wipes: &CRASHES, ..usual };
+        assert_only_the_rise_fails(&served(usual, promise), &served(worse, promise));
+    }
+}
+
+#[test]
+fn crashes_that_lose_everything_do_not_hide_dropped_writes() {
+    for (model, promise) in MODELS {
+        let usual =
+            LossyServer { crashes: &CRASHES, wipes: &CRASHES, drops_every: 499, ..LossyServer::new(model) };
+        let [failing, _] =
+            rises(&served(usual, promise), &served(LossyServer { drops_every: 7, ..usual }, promise));
+        assert!(
+            failing.iter().any(|rise| rise.contains("without faults")),
+            "{model}, {promise}: {failing:?}"
+        );
+    }
+}
+
+#[test]
+fn a_rise_on_keys_that_last_the_whole_run_fails() {
+    for (model, promise) in MODELS {
+        let usual = LossyServer { drops_every: 43, key_lifetime: u64::MAX, ..LossyServer::new(model) };
+        let [failing, _] =
+            rises(&served(usual, promise), &served(LossyServer { drops_every: 3, ..usual }, promise));
+        assert!(!failing.is_empty(), "{model}, {promise}");
+    }
+}
+
+#[test]
+fn an_initial_value_does_not_move_the_findings() {
+    let server = LossyServer { drops_every: 7, key_lifetime: u64::MAX, ..LossyServer::new("set") };
+    let origins = |initial: Option<u64>| {
+        let mut events = server.history();
+        for list in events.iter_mut().filter(|event| event.value.is_array()) {
+            list.value = json!(
+                [list.value.as_array().unwrap().clone(), Vec::from_iter(initial.map(Into::into))].concat()
+            )
+            .into();
+        }
+        let options =
+            Options { initial: initial.map(|element| json!([element])), ..options("set", "linearizable") };
+        let reports = checked_with(&options, &events, Vec::new()).evaluation.reports;
+        let unlisted = reports
+            .values()
+            .flat_map(|report| report.unlisted_origins.iter())
+            .flat_map(|(_, all)| all.to_vec());
+        let listed = reports.values().flat_map(|report| &report.findings).flat_map(Finding::origins);
+        Vec::from_iter(listed.chain(unlisted).map(|origin| (origin.cause, origin.shown)))
+    };
+    assert!(origins(None).len() > 200);
+    assert_eq!(origins(Some(0)), origins(None));
 }

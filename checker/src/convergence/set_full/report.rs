@@ -152,7 +152,7 @@ impl Audit {
                 ElementOutcome::Lost { .. } if let Some(why) = doubt => self.findings.undecided(why),
                 ElementOutcome::Lost { latency_ms, absent } => {
                     self.totals.lost_ms.push(latency_ms);
-                    self.lost(object, element, absent, holder, quiet);
+                    self.lost(object, element, absent, holder, lag_ns, quiet);
                 }
             }
         }
@@ -166,6 +166,7 @@ impl Audit {
         element: &Element<'_>,
         absent: ReadId,
         holder: Option<ReadId>,
+        lag_ns: u64,
         quiet: &QuietPeriods<'_>,
     ) {
         let operation = |read: ReadId| object.reads[read].operation;
@@ -176,11 +177,13 @@ impl Audit {
             let finding = Finding::new(name, object.key, vec![add.index, read.index], facts);
             Finding { waited_ns, ..finding }.with_context(seen.map(|seen| seen.index))
         };
-        let (element, cited) = (|| element.value.clone(), Op::from(add));
+        let (value, cited) = (|| element.value.clone(), Op::from(add));
         match holder.filter(|_| object.final_reads.contains(&absent)) {
             None => self.findings.add_with(LOST_ELEMENT, || {
                 let (last_seen, read) = (seen.map(Into::into), read.into());
-                let facts = EventualFacts::LostElement { element: element(), add: cited, last_seen, read };
+                let first_miss = object.first_miss(element, lag_ns).map(Into::into);
+                let facts =
+                    EventualFacts::LostElement { element: value(), add: cited, last_seen, first_miss, read };
                 finding(LOST_ELEMENT, facts).caused_by(add.index)
             }),
             // Report a lagging read once, however many elements it lacks.
@@ -188,7 +191,7 @@ impl Audit {
             Some(holder) => {
                 let last_seen = operation(holder).into();
                 let facts = EventualFacts::ElementDiverged {
-                    element: element(),
+                    element: value(),
                     add: cited,
                     last_seen,
                     read: read.into(),

@@ -13,10 +13,13 @@
 
 use std::borrow::Cow;
 
+use rustc_hash::FxHashSet;
+
 use super::classify::{Classified, Denied};
 use crate::anomaly::STALE_READ;
-use crate::finding::Finding;
+use crate::finding::{Finding, Origin};
 use crate::history::Moment;
+use crate::history::key_groups::hash_of;
 use crate::linearizability::general::END;
 use crate::linearizability::register::exclusion::without;
 use crate::linearizability::register::object::{Action, Entry, Object};
@@ -110,6 +113,28 @@ impl<'o, 'h> ValueFacts<'o, 'h> {
             }
             _ => Some(Kind::Plain),
         }
+    }
+
+    /// Those of `entries` that are wrong on their face: each saw a value that nobody had written, or is the first of them to see
+    /// one that had certainly been replaced. That needs no search, but misses subtler anomalies.
+    fn plainly_wrong<'e>(&self, entries: &[&'e Entry]) -> Vec<&'e Entry> {
+        // For each value with one write, by when that began: the earliest moment at which it or a later one was known.
+        let values = self.writes.iter().zip(&self.known).filter(|((_, count), _)| *count == 1);
+        let mut later = Vec::from_iter(values.map(|(&(began, _), &known)| (began, known)));
+        later.sort_unstable();
+        for at in (1..later.len()).rev() {
+            later[at - 1].1 = later[at - 1].1.min(later[at].1);
+        }
+
+        let mut stale = FxHashSet::default();
+        let mut is_wrong = |entry: &Entry, value: usize| {
+            let (began, count) = self.writes[value];
+            let successor = later.get(later.partition_point(|&(began, _)| began <= self.known[value]));
+            let is_replaced = count == 1 && successor.is_some_and(|&(_, known)| known < entry.call);
+            Some(began) > entry.ret || (is_replaced && stale.insert(value))
+        };
+        let entries = entries.iter().copied();
+        entries.filter(|entry| entry.saw().is_some_and(|value| is_wrong(entry, value as usize))).collect()
     }
 }
 
@@ -206,6 +231,9 @@ impl<'o, 'h> Remainder<'o, 'h> {
             .filter(|entry| entry.says(facet))
             .partition(|entry| kinds.of(entry, facet).is_some_and(|kind| wrong.contains(&kind)));
         let Some((last, _)) = self.findings.last_mut() else { return };
+        // A baseline must see that the anomaly went on.
+        let uncounted = kinds.plainly_wrong(&alike).into_iter().map(|entry| &self.recorded.ops[entry.op]);
+        last.recurrences.extend(uncounted.map(|op| Origin::new(hash_of(op.key()), op.index, op.index, &[])));
         // Failed writes are not entries, so some outcomes may always remain.
         let is_any_left = !others.is_empty() || facet == Facet::Acknowledgements;
         if is_last || !is_any_left {

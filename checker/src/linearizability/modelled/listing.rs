@@ -6,7 +6,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::finding::Finding;
+use crate::finding::{Finding, Origin};
 use crate::verdict::{Dropped, Report};
 
 /// The number of an object's findings of one name after which further ones that follow directly are only counted.
@@ -59,12 +59,14 @@ impl Listing {
         if let Some(last) = self.findings.last_mut() {
             last.anomaly.dropped.append(&mut self.unlisted);
         }
-        self.count(finding.name(), Vec::new());
+        self.count(finding.name(), None, Vec::new());
         self.findings.push(finding);
     }
 
-    pub(super) fn count(&mut self, name: &str, dropped: Vec<Dropped>) {
+    /// Counts a finding. One with an `origin` is not listed, and the last listed one stands for it.
+    pub(super) fn count(&mut self, name: &str, origin: Option<Origin>, dropped: Vec<Dropped>) {
         *self.tally.totals.entry(name.to_owned()).or_default() += 1;
+        self.findings.last_mut().into_iter().for_each(|last| last.recurrences.extend(origin));
         self.unlisted.extend(dropped);
     }
 

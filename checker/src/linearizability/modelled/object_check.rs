@@ -28,8 +28,9 @@ use super::{Fault, Modelled, Object, Vocabulary, Weak, certificate, rollbacks};
 use crate::anomaly::{NONLINEARIZABLE, PHANTOM_VALUE, STALE_READ};
 use crate::collections::index_sort::IndexSort;
 use crate::finding::wording::named;
-use crate::finding::{Facts, Finding};
+use crate::finding::{Facts, Finding, Origin};
 use crate::history::Moment;
+use crate::history::key_groups::hash_of;
 use crate::linearizability::budget::{ObjectBudget, StepCost};
 use crate::linearizability::counterexample::minimise::{Core, Minimiser};
 use crate::linearizability::precheck::Unexplained;
@@ -294,10 +295,10 @@ impl<V: Vocabulary> ObjectCheck<'_, V> {
                 self.list(finding);
             }
             None if is_listed => {
-                self.listing.count(cause.name, Vec::new());
+                self.listing.count(cause.name, Some(cause.origin(&object.ops, &dropped)), Vec::new());
                 dropped.into_iter().for_each(|dropped| self.listing.absorb(dropped));
             }
-            None => self.listing.count(cause.name, dropped),
+            None => self.listing.count(cause.name, Some(cause.origin(&object.ops, &dropped)), dropped),
         }
         if cause.hides_rest {
             self.listing.tally.unchecked.push(format!(
@@ -401,7 +402,7 @@ impl<V: Vocabulary> ObjectCheck<'_, V> {
         }
         self.last_proof = if is_of_lock { proof } else { Vec::new() };
         if self.listing.is_full(finding.name()) {
-            self.listing.count(finding.name(), vec![dropped]);
+            self.listing.count(finding.name(), finding.origin(), vec![dropped]);
         } else {
             (finding.anomaly.irreducible, finding.anomaly.dropped) = (certificate.irreducible, vec![dropped]);
             self.list(finding);
@@ -444,9 +445,12 @@ impl<V: Vocabulary> ObjectCheck<'_, V> {
         if !denied.contains(&first) {
             denied = BTreeSet::from([first]);
         }
+        // A lost element shows only later, and no earlier than the listed ones did.
+        let shown = self.listing.findings.last().and_then(Finding::origin).map_or(0, |listed| listed.shown);
         for &at in &denied {
-            let dropped = self.record_denial(object, at);
-            self.listing.count(kind, vec![dropped]);
+            let (dropped, index) = (self.record_denial(object, at), object.operation(at).index);
+            let origin = Origin::new(hash_of(object.key), index, shown.max(index), &[]);
+            self.listing.count(kind, Some(origin), vec![dropped]);
         }
         object.set_aside(|at, _| denied.contains(&at));
     }

@@ -1,0 +1,52 @@
+//! Which operations tell when a finding arose. A baseline needs that to count independent incidents.
+
+use super::facts::eventual::EventualFacts;
+use super::{Facts, Finding, Op};
+use crate::history::key_groups::hash_of;
+use crate::verdict::Dropped;
+
+/// The operations, by index, between which some findings arose.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Origin {
+    /// The operation at fault, such as the write that was lost, or else the wrong response.
+    pub cause: u64,
+    /// The first operation of the proof. It dates a finding whose `cause` is a final read.
+    pub earliest: u64,
+    /// The first wrong response.
+    pub shown: u64,
+    /// The hash of the findings' key.
+    pub key: u32,
+    /// The number of findings. A sample stands for many.
+    pub findings: u64,
+    /// The number of elements that each wrong response is wrong about, and at least one.
+    pub elements: u64,
+}
+
+impl Origin {
+    /// The origin of one finding without a proof, which excluded `dropped` from further checks.
+    pub(crate) fn new(key: u32, cause: u64, shown: u64, dropped: &[Dropped]) -> Self {
+        let elements = dropped.first().map_or(0, |dropped| dropped.about.len()).max(1) as u64;
+        Self { cause, earliest: cause, shown, key, findings: 1, elements }
+    }
+}
+
+impl Finding {
+    /// The origins of this finding and of those that it stands for. Empty if it cites no operation.
+    pub fn origins(&self) -> impl Iterator<Item = Origin> {
+        self.origin().into_iter().chain(self.recurrences.iter().copied())
+    }
+
+    pub(crate) fn origin(&self) -> Option<Origin> {
+        let wrong = match self.facts {
+            Facts::Eventual(EventualFacts::LostElement { first_miss: Some(read), .. }) => read.index(),
+            _ => self.details.wrong.or(self.anomaly.ops.last().copied()),
+        };
+        let cause = self.cause.and_then(Op::index).or(wrong)?;
+        let key = hash_of(self.anomaly.key.as_ref());
+        Some(Origin {
+            earliest: self.anomaly.ops.first().copied().unwrap_or(cause),
+            findings: 1 + self.stands_for,
+            ..Origin::new(key, cause, wrong.unwrap_or(cause), &self.anomaly.dropped)
+        })
+    }
+}

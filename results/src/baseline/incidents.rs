@@ -1,0 +1,232 @@
+//! Groups the findings of an anomaly into independent *incidents*.
+//!
+//! Findings cluster: one failover can lose hundreds of writes. So the findings of one *period* are one incident. A period is a fault,
+//! with those that overlap it and the recovery, or a tenth of a second without one.
+//!
+//! A finding belongs to the period in which its [`Span`] begins. But one crash can lose the writes of every period, so a loss belongs
+//! to a fault within its span, if there is one. That needs evidence, since a write that was dropped at once and missed only by a final
+//! read has every later fault in its span too. [`Timeline::may_blame_later_faults`] says what counts.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
+
+use growler_plan::{Plan, TOLD};
+use statrs::distribution::{Binomial, DiscreteCDF};
+
+use super::spans::Span;
+
+/// One rate is far above another if it is this many times as high.
+pub(super) const FACTOR: f64 = 10.0;
+
+/// Chance does not explain what has a lower probability than this.
+pub(super) const CHANCE_MAX: f64 = 0.001;
+
+/// The length of a period without faults. A fault's period begins this much early, since it can undo the last writes before it.
+const SLOT_NS: u64 = 100_000_000;
+
+/// A fault takes effect before it is confirmed, on a busy machine by up to this long. Any longer delay is a wait for its moment.
+const CONFIRMATION_NS: u64 = 1_000_000_000;
+
+/// How long after a fault its period lasts, unless the next one begins.
+const RECOVERY_NS: u64 = 1_000_000_000;
+
+/// The start of one in so many operations is kept, to tell how much of the load lies before a finding.
+const SAMPLE_EVERY: u64 = 10;
+
+/// The number of findings of each incident, by the start of its period.
+pub(super) type Incidents = BTreeMap<u64, u64>;
+
+/// The faults and the load of a run.
+pub(super) struct Timeline {
+    /// The periods of the faults, in order.
+    faults: Vec<Range<u64>>,
+    /// The load without faults, and that with them.
+    pub(super) loads: [Load; 2],
+}
+
+/// Operations that succeeded.
+#[derive(Default)]
+pub(super) struct Load {
+    pub(super) operations: u64,
+    /// Some of their starts, in order.
+    samples: Vec<u64>,
+}
+
+impl Load {
+    /// The share of the operations that began before this time.
+    pub(super) fn share_before(&self, ns: u64) -> f64 {
+        self.samples.partition_point(|start| *start < ns) as f64 / self.samples.len().max(1) as f64
+    }
+}
+
+impl Timeline {
+    /// `load` passes the start of each operation that succeeded to its argument.
+    pub(super) fn new(faults: Vec<Range<u64>>, load: impl FnOnce(&mut dyn FnMut(u64))) -> Self {
+        let mut timeline = Self { faults, loads: Default::default() };
+        load(&mut |start_ns| {
+            let load = &mut timeline.loads[usize::from(timeline.fault_at(start_ns).is_some())];
+            load.samples.extend(load.operations.is_multiple_of(SAMPLE_EVERY).then_some(start_ns));
+            load.operations += 1;
+        });
+        timeline.loads.iter_mut().for_each(|load| load.samples.sort_unstable());
+        timeline
+    }
+
+    /// The incidents without faults, and those with one. `is_loss` says that the findings are about lost data.
+    pub(super) fn incidents(&self, spans: &[Span], is_loss: bool) -> [Incidents; 2] {
+        let may_blame_later = self.may_blame_later_faults(spans, is_loss);
+        let suspects = |span: &Span| {
+            self.faults_in(span.from_ns, if may_blame_later { span.to_ns } else { span.from_ns })
+        };
+
+        let mut incidents: [Incidents; 2] = Default::default();
+        let mut by_suspects: BTreeMap<(usize, usize), u64> = BTreeMap::new();
+        for span in spans {
+            let Range { start, end } = suspects(span);
+            let findings = match start < end {
+                true => by_suspects.entry((start, end)).or_default(),
+                false => incidents[0].entry(span.from_ns - span.from_ns % SLOT_NS).or_default(),
+            };
+            *findings += span.findings;
+        }
+
+        // Of several faults, blame the one that can explain the most findings, so that one cause is not split.
+        let mut explains = vec![0; self.faults.len()];
+        for (&(start, end), findings) in &by_suspects {
+            explains[start..end].iter_mut().for_each(|count| *count += findings);
+        }
+        for ((start, end), findings) in by_suspects {
+            let culprit = (start..end).rev().max_by_key(|&fault| explains[fault]).unwrap_or(start);
+            *incidents[1].entry(self.faults[culprit].start).or_default() += findings;
+        }
+        incidents
+    }
+
+    /// Whether a finding may be due to a fault that began after its cause. It may if the load shows such losses, because it would
+    /// then also show at once the writes that are dropped without a fault. It also may if the causes stop at some fault.
+    fn may_blame_later_faults(&self, spans: &[Span], is_loss: bool) -> bool {
+        if is_loss && spans.iter().any(|span| span.is_shown_in_load) {
+            return true;
+        }
+        let slots = Vec::from_iter(BTreeSet::from_iter(spans.iter().map(|span| span.from_ns / SLOT_NS)));
+        self.faults.iter().any(|fault| {
+            let before = slots.partition_point(|slot| slot * SLOT_NS < fault.end);
+            let (after, share) = (slots.len() - before, self.share_before(fault.end));
+            before as f64 * (1.0 - share) >= FACTOR * after as f64 * share
+                && chance(before as u64, after as u64, share) < CHANCE_MAX
+        })
+    }
+
+    /// The share of the whole load that began before this time.
+    fn share_before(&self, ns: u64) -> f64 {
+        let before = self.loads.iter().map(|load| load.share_before(ns) * load.operations as f64);
+        before.sum::<f64>() / self.loads.iter().map(|load| load.operations).sum::<u64>().max(1) as f64
+    }
+
+    /// The positions of the faults whose periods overlap this time.
+    fn faults_in(&self, from_ns: u64, to_ns: u64) -> Range<usize> {
+        let first = self.faults.partition_point(|fault| fault.end <= from_ns);
+        first..self.faults.partition_point(|fault| fault.start <= to_ns)
+    }
+
+    fn fault_at(&self, ns: u64) -> Option<usize> {
+        self.faults_in(ns, ns).next()
+    }
+}
+
+/// The probability that at least `here` of `here + there` events fall on a side that gets each with the probability `share`.
+pub(super) fn chance(here: u64, there: u64, share: f64) -> f64 {
+    let distribution = Binomial::new(share, here.saturating_add(there)).ok();
+    distribution.zip(here.checked_sub(1)).map_or(1.0, |(distribution, fewer)| distribution.sf(fewer))
+}
+
+/// The periods of the faults, in order. Those that overlap are one.
+pub(super) fn fault_periods(plan: &Plan) -> Vec<Range<u64>> {
+    let faults = plan.faults.iter().filter(|fault| fault.fault != TOLD);
+    let mut windows = Vec::from_iter(faults.filter_map(|fault| {
+        let (confirmed, healed) = fault.window(u64::MAX)?;
+        let ordered = fault.planned.map_or(confirmed, |[start, _]| start);
+        Some((ordered.clamp(confirmed.saturating_sub(CONFIRMATION_NS), confirmed), healed))
+    }));
+    windows.sort_unstable();
+
+    let mut periods: Vec<Range<u64>> = Vec::new();
+    for (from, to) in windows.into_iter().map(|(from, to)| (from.saturating_sub(SLOT_NS), to)) {
+        match periods.last_mut() {
+            Some(last) if from <= last.end => last.end = last.end.max(to),
+            _ => periods.push(from..to),
+        }
+    }
+    let mut next = u64::MAX;
+    for period in periods.iter_mut().rev() {
+        (period.end, next) = (period.end.saturating_add(RECOVERY_NS).min(next), period.start);
+    }
+    periods
+}
+
+#[cfg(test)]
+pub(super) mod tests {
+    use growler_plan::FaultEntry;
+
+    use super::*;
+
+    pub(in super::super) const SECOND: u64 = 1_000_000_000;
+
+    /// A run of 30 s with 200 operations a second. A fault lasts for a second from each of these seconds.
+    pub(in super::super) fn timeline(faults: &[u64]) -> Timeline {
+        let faults = faults.iter().map(|second| second * SECOND..(second + 1) * SECOND).collect();
+        Timeline::new(faults, |add| (0..6_000).for_each(|nth| add(nth * SECOND / 200)))
+    }
+
+    /// `count` findings whose causes are spread evenly over these seconds. `shown` gives the time of each one's wrong response.
+    pub(in super::super) fn spread(count: u64, seconds: Range<u64>, shown: impl Fn(u64) -> u64) -> Vec<Span> {
+        let cause = |nth| seconds.start * SECOND + nth * (seconds.end - seconds.start) * SECOND / count;
+        let span = |from_ns| {
+            let to_ns = shown(from_ns);
+            Span { from_ns, to_ns, is_shown_in_load: to_ns < 30 * SECOND, findings: 1 }
+        };
+        (0..count).map(cause).map(span).collect()
+    }
+
+    #[test]
+    fn a_finding_belongs_to_a_later_fault_only_with_evidence() {
+        let at = |second| move |_| second * SECOND;
+        let (at_once, in_the_end) = (|ns| ns, at(31));
+        let cold_and_hot = [spread(8, 0..24, in_the_end), spread(2, 24..26, at(27))].concat();
+        for (what, spans, is_loss, slots, faults) in [
+            ("one crash loses everything", spread(260, 0..26, at(27)), true, 0, vec![260]),
+            ("mostly on keys that only final reads read", cold_and_hot, true, 0, vec![10]),
+            (
+                "each crash does",
+                [spread(50, 0..5, at(6)), spread(100, 6..16, at(17))].concat(),
+                true,
+                0,
+                vec![50, 100],
+            ),
+            ("only final reads show it, but it stops", spread(160, 0..16, in_the_end), true, 0, vec![160]),
+            ("a crash resets a generator", spread(160, 0..16, |ns| ns + 14 * SECOND), false, 0, vec![160]),
+            ("writes are dropped at once", spread(300, 0..30, at_once), true, 270, vec![10; 3]),
+            ("only final reads show that", spread(300, 0..30, in_the_end), true, 270, vec![10; 3]),
+            ("IDs repeat at random", spread(300, 0..30, |_| 30 * SECOND - 1), false, 270, vec![10; 3]),
+        ] {
+            let [without, with] = timeline(&[5, 16, 26]).incidents(&spans, is_loss);
+            assert_eq!((without.len(), Vec::from_iter(with.into_values())), (slots, faults), "{what}");
+        }
+    }
+
+    #[test]
+    fn the_period_of_a_fault_begins_before_its_confirmation() {
+        let tenth = SECOND / 10;
+        for (what, ordered, expected) in
+            [("at once", 60, 59), ("confirmed late", 54, 53), ("waited for its moment", 20, 49)]
+        {
+            let fault = FaultEntry {
+                planned: Some([ordered * tenth, 7 * SECOND]),
+                actual: Some((6 * SECOND, Some(7 * SECOND))),
+                ..FaultEntry::default()
+            };
+            let periods = fault_periods(&Plan { faults: vec![fault], ..Plan::default() });
+            assert_eq!((periods.len(), periods[0].start), (1, expected * tenth), "{what}");
+        }
+    }
+}
