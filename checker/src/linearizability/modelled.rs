@@ -184,9 +184,9 @@ pub trait Vocabulary: Model<Op: Send + Sync> + Send + Sync {
     /// Announces [slow steps](Self::has_slow_steps) that the search is about to take.
     fn prefetch(&self, _steps: NextSteps<'_, Self::State, Self::Op>) {}
 
-    /// The indices of the jobs at fault in violations with the anomaly name `kind`, as far as one pass finds them. Once enough
-    /// violations of that kind are listed, these are counted without proofs.
-    fn at_fault(&self, _jobs: &[Job<Self::Op>], _kind: &str) -> Vec<usize> {
+    /// The indices of the jobs at fault in violations with the anomaly name `kind`, as far as one pass finds them, each with
+    /// the job whose response shows it. Once enough violations of that kind are listed, these are counted without proofs.
+    fn at_fault(&self, _jobs: &[Job<Self::Op>], _kind: &str) -> Vec<[usize; 2]> {
         Vec::new()
     }
 

@@ -375,9 +375,10 @@ fn check_tokens(grants: &[Grant<'_, '_>], findings: &mut Findings) {
         // acquires have no order.
         let earlier = [acknowledged.before(second.acquire.call), ended.before(second.earliest_end)];
         let greater = earlier.into_iter().flatten().find(|first| first.token > second.token);
-        let same = *granted.entry(token).or_insert(second);
-        let first = if same.acknowledged < second.acknowledged { Some(same) } else { greater };
-        if let Some(first) = first {
+        let (original, latest) = granted.entry(token).or_insert((second, second));
+        let same = std::mem::replace(latest, second);
+        let is_repeat = same.acknowledged < second.acknowledged;
+        if let Some((first, cause)) = if is_repeat { Some((same, *original)) } else { greater.zip(greater) } {
             let result = |grant: &Grant<'_, '_>| grant.acquire.result().cloned().unwrap_or_default();
             let facts = GrantFacts::StaleToken {
                 first: first.acquire.into(),
@@ -385,7 +386,7 @@ fn check_tokens(grants: &[Grant<'_, '_>], findings: &mut Findings) {
                 second: second.acquire.into(),
                 second_token: result(second),
             };
-            findings.add(finding(STALE_FENCING_TOKEN, first, second, facts));
+            findings.add(finding(STALE_FENCING_TOKEN, first, second, facts).caused_by(cause.acquire.index));
         }
     }
 }

@@ -151,7 +151,7 @@ impl Vocabulary for Queue {
         known.taken_too_often().or_else(|| known.overtaken()).or_else(|| known.never_empty())
     }
 
-    fn at_fault(&self, jobs: &[Job<QueueOp>], kind: &str) -> Vec<usize> {
+    fn at_fault(&self, jobs: &[Job<QueueOp>], kind: &str) -> Vec<[usize; 2]> {
         Occupancy::of(&unordered(jobs)).at_fault(kind, true)
     }
 

@@ -57,12 +57,13 @@ impl Check for UniqueIds {
             examined += 1;
             let next = keys.len();
             let key = *keys.entry(second.key()).or_insert(next);
-            let first = *ids.entry((key, ValueKey::from(id))).or_insert(second);
+            let (original, latest) = ids.entry((key, ValueKey::from(id))).or_insert((second.index, second));
+            let first = std::mem::replace(latest, second);
             if first.call != second.call {
                 let facts =
                     GrantFacts::DuplicateId { first: first.into(), second: second.into(), id: id.clone() };
                 let finding = Finding::new(DUPLICATE_ID, first.key(), vec![first.index, second.index], facts);
-                findings.add(finding.caused_by(first.index));
+                findings.add(finding.caused_by(*original));
             }
         }
         findings.stat("distinct_ids", ids.len());

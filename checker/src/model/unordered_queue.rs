@@ -158,7 +158,7 @@ impl Vocabulary for UnorderedQueue {
         known.taken_too_often().or_else(|| known.never_empty())
     }
 
-    fn at_fault(&self, jobs: &[Job<UnorderedQueueOp>], kind: &str) -> Vec<usize> {
+    fn at_fault(&self, jobs: &[Job<UnorderedQueueOp>], kind: &str) -> Vec<[usize; 2]> {
         Occupancy::of(jobs).at_fault(kind, false)
     }
 

@@ -79,8 +79,9 @@ impl Findings {
             .filter(|_| self.merges)
             .map(|cause| (finding.name().to_owned(), finding.anomaly.key.clone(), cause));
         if let Some(&earlier) = cause.as_ref().and_then(|cause| self.causes.get(cause)) {
-            let finding = Finding { cause: None, ..finding };
-            // Reads with one cause reveal one event, but each wrong grant of an ID or a lock is an event of its own.
+            // Reads with one cause reveal one event, but each wrong grant of an ID or a lock is an event of its own. It arose
+            // after the other grant in its proof.
+            let finding = Finding { cause: finding.anomaly.ops.first().copied().map(Op::Index), ..finding };
             if matches!(finding.facts, Facts::Grant(_)) {
                 self.report.unlisted_origins.add(&finding);
             }

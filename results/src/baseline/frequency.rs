@@ -7,6 +7,7 @@
 //! - It is significant: [`Part::chance`] is below `CHANCE_MAX`.
 //! - It lasts: the middle half of its incidents spans a quarter of the load, so that one burst is not enough.
 
+use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use growler_checker::Evaluation;
@@ -16,7 +17,7 @@ use growler_checker::verdict::stats::Stats;
 use growler_plan::Plan;
 use serde::{Deserialize, Serialize};
 
-use super::incidents::{CHANCE_MAX, FACTOR, Timeline, chance, fault_periods};
+use super::incidents::{CHANCE_MAX, FACTOR, Incident, Timeline, chance, fault_periods};
 use super::spans::{Span, Spans, is_load};
 use crate::history::long::Operations;
 use crate::text::words::{count, counted};
@@ -60,8 +61,8 @@ struct Part {
     /// Includes its share of the findings that have no origin.
     findings: u64,
     operations: u64,
-    /// The number of findings of each incident, in ascending order.
-    sizes: Vec<u64>,
+    /// The largest first.
+    incidents: Vec<Incident>,
     is_lasting: bool,
 }
 
@@ -98,7 +99,7 @@ impl Occurrences {
                 Vec::from_iter(origins.iter().filter_map(|origin| spans.of(origin, weight(name, origin))));
             let known: u64 = origins.iter().map(|origin| origin.findings).sum();
             let scale = count_of(name, evaluation).max(known) as f64 / known as f64;
-            (name.to_owned(), Part::all(&timeline, &dated, is_loss(name), scale))
+            (name.to_owned(), Part::all(&timeline, &dated, scale))
         };
         Self(origins.into_iter().map(parts).collect())
     }
@@ -128,19 +129,19 @@ impl Occurrences {
 
 impl Part {
     /// The parts of an anomaly that has `scale` times as many findings as those with `spans`.
-    fn all(timeline: &Timeline, spans: &[Span], is_loss: bool, scale: f64) -> [Self; 2] {
-        let incidents = timeline.incidents(spans, is_loss);
+    fn all(timeline: &Timeline, spans: &[Span], scale: f64) -> [Self; 2] {
+        let incidents = timeline.incidents(spans);
         std::array::from_fn(|part| {
-            let (starts, mut sizes): (Vec<u64>, Vec<u64>) = incidents[part].iter().unzip();
-            sizes.sort_unstable();
+            let (starts, mut incidents): (Vec<u64>, Vec<Incident>) = incidents[part].iter().unzip();
+            incidents.sort_unstable_by_key(|incident| Reverse(incident.findings));
             let load = &timeline.loads[part];
             let before = |quarter: usize| {
                 starts.get(starts.len() * quarter / 4).map_or(0.0, |start| load.share_before(*start))
             };
             Self {
-                findings: (sizes.iter().sum::<u64>() as f64 * scale).round() as u64,
+                findings: (incidents.iter().map(|incident| incident.findings).sum::<u64>() as f64 * scale).round() as u64,
                 operations: load.operations,
-                sizes,
+                incidents,
                 // The findings without an origin may have continued for as long again, in proportion.
                 is_lasting: (before(3) - before(1)) * scale >= 0.25,
             }
@@ -151,8 +152,8 @@ impl Part {
         Tally {
             findings: self.findings,
             operations: self.operations,
-            incidents: self.sizes.len() as u64,
-            largest: self.sizes.last().copied().unwrap_or(0),
+            incidents: self.incidents.len() as u64,
+            largest: self.incidents.first().map_or(0, |incident| incident.findings),
         }
     }
 
@@ -165,19 +166,28 @@ impl Part {
     /// The probability that an unchanged system has so many incidents or, if that is lower, such large ones.
     ///
     /// Each incident of the two runs is as likely to be in this one as its share of the operations says, and so is each of the
-    /// largest. That alone needs ten large incidents, but a run may have only two crashes. So their size counts too, if most are
-    /// larger than every recorded one: two incidents differ `n`-fold with a probability of at most about 1/`n`. That holds for each
-    /// pair of one from the larger half and a recorded one. A minority of huge incidents, however huge, may be a rare accident.
+    /// largest. That alone needs ten large incidents, but a run may have only two crashes. So the sizes count too, of all
+    /// incidents or of those with a crash.
     fn chance(&self, before: &Tally) -> f64 {
         let share = self.operations as f64 / (self.operations as f64 + before.operations as f64);
-        let larger = self.sizes.iter().filter(|size| **size > before.largest).count() as u64;
+        let larger = self.incidents.iter().filter(|incident| incident.findings > before.largest).count();
 
-        let majority = (self.sizes.len() / 2 + 1).max(2);
-        let typical = self.sizes.iter().rev().nth(majority - 1);
-        let ratio = typical.map_or(1.0, |size| before.largest as f64 / *size as f64).min(1.0);
-        let of_sizes = chance(larger, 0, share) * ratio.powf(before.incidents.min(majority as u64) as f64);
-        chance(self.sizes.len() as u64, before.incidents, share).min(of_sizes)
+        let crashes = Vec::from_iter(self.incidents.iter().copied().filter(|incident| incident.has_crash));
+        let of_sizes = chance_of_sizes(&self.incidents, before).min(chance_of_sizes(&crashes, before));
+        chance(self.incidents.len() as u64, before.incidents, share).min(chance(larger as u64, 0, share) * of_sizes)
     }
+}
+
+/// The probability that most of these incidents, and at least two, exceed every recorded one by as much as they do.
+///
+/// It assumes that two incidents differ `n`-fold with a probability of at most 1/`n`, and pairs each of that majority with a recorded
+/// one. A minority counts for nothing, however large, because it may be a rare accident. A baseline without incidents counts as having
+/// one of one finding, so that it does not make a weaker gate.
+fn chance_of_sizes(largest_first: &[Incident], before: &Tally) -> f64 {
+    let majority = (largest_first.len() / 2 + 1).max(2);
+    let Some(least) = largest_first.get(majority - 1) else { return 1.0 };
+    let ratio = before.largest.max(1) as f64 / least.findings as f64;
+    ratio.min(1.0).powf(before.incidents.clamp(1, majority as u64) as f64)
 }
 
 impl Tally {
@@ -231,13 +241,9 @@ fn origins(evaluation: &Evaluation) -> BTreeMap<&str, Vec<Origin>> {
     most
 }
 
-fn is_loss(name: &str) -> bool {
-    Severity::of(name) == Severity::Lost
-}
-
 /// A loss counts once for each element that its read lacks. A stale read counts once, because what it lacks depends on the load.
 fn weight(name: &str, origin: &Origin) -> u64 {
-    origin.findings * if is_loss(name) { origin.elements } else { 1 }
+    origin.findings * if Severity::of(name) == Severity::Lost { origin.elements } else { 1 }
 }
 
 /// The most findings that one check counted under this name, apart from those that were dated under a more specific one.
@@ -260,7 +266,7 @@ mod tests {
 
     /// Whether the losses `now` are a large rise from those `before`, and if so, whether it fails the gate.
     fn rise(timeline: &Timeline, before: &[Span], now: &[Span]) -> Option<bool> {
-        let run = |spans| Occurrences([("a".to_owned(), Part::all(timeline, spans, true, 1.0))].into());
+        let run = |spans| Occurrences([("a".to_owned(), Part::all(timeline, spans, 1.0))].into());
         run(now).rise("a", &run(before).frequency("a").unwrap()).map(|rise| rise.fails)
     }
 
@@ -297,7 +303,7 @@ mod tests {
                 Some(true),
             ),
         ] {
-            assert_eq!(rise(&timeline(&MANY_FAULTS), &before, &now), expected, "{what}");
+            assert_eq!(rise(&timeline(&MANY_FAULTS, &[]), &before, &now), expected, "{what}");
         }
     }
 
@@ -323,7 +329,7 @@ mod tests {
             (many, &[8, 17, 29], false),
             (many, many, true),
         ] {
-            let (timeline, usual, now) = (timeline(crashes), losses(crashes, &[]), losses(crashes, wipes));
+            let (timeline, usual, now) = (timeline(crashes, &[]), losses(crashes, &[]), losses(crashes, wipes));
             assert_eq!(rise(&timeline, &usual, &now), Some(fails), "{wipes:?} of {crashes:?}");
             assert_eq!(rise(&timeline, &now, &now), None, "{wipes:?} of {crashes:?}, as recorded");
 
@@ -337,10 +343,35 @@ mod tests {
     }
 
     #[test]
+    fn large_losses_in_every_crash_fail_whatever_else_is_lost() {
+        let (crashes, partitions) = ([5, 14, 23], [2, 8, 17, 26]);
+        let in_each = |faults: &[u64], count| Vec::from_iter(faults.iter().map(|second| at(second * SECOND, count)));
+        let (wipes, small) = (in_each(&crashes, 240), in_each(&partitions, 2));
+        for (what, before, now) in [
+            ("no fault lost anything before", vec![at(SECOND, 1)], wipes.clone()),
+            ("more partitions lose a little", small.clone(), [wipes, small].concat()),
+        ] {
+            assert_eq!(rise(&timeline(&crashes, &partitions), &before, &now), Some(true), "{what}");
+        }
+    }
+
+    #[test]
+    fn an_unchanged_system_whose_crashes_undo_a_second_rarely_fails() {
+        let (mut rng, timeline) = (ChaCha8Rng::seed_from_u64(1), timeline(&MANY_FAULTS, &[]));
+        let mut draw = || {
+            let crashes = MANY_FAULTS.into_iter().filter(|_| rng.random_bool(0.4));
+            Vec::from_iter(crashes.flat_map(|second| spread(25, second - 1..second, move |_| second * SECOND)))
+        };
+        let pairs = std::iter::repeat_with(|| (draw(), draw()));
+        let known = pairs.filter(|(before, _)| !before.is_empty()).take(1_000);
+        assert_eq!(known.filter(|(before, now)| rise(&timeline, before, now) == Some(true)).count(), 0);
+    }
+
+    #[test]
     fn an_unchanged_system_with_clusters_of_any_size_rarely_fails() {
         // Half of the first kind have one finding, and one in a hundred has a hundred or more.
         let sizes: [fn(f64) -> f64; 2] = [|chance| 1.0 / chance, |chance| 500.0 * chance];
-        let (mut rng, timeline) = (ChaCha8Rng::seed_from_u64(1), timeline(&MANY_FAULTS));
+        let (mut rng, timeline) = (ChaCha8Rng::seed_from_u64(1), timeline(&MANY_FAULTS, &[]));
         for (size, clusters) in
             sizes.into_iter().flat_map(|size| [1.0, 3.0, 5.0, 12.0, 100.0].map(|mean| (size, mean)))
         {

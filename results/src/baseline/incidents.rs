@@ -3,9 +3,9 @@
 //! Findings cluster: one failover can lose hundreds of writes. So the findings of one *period* are one incident. A period is a fault,
 //! with those that overlap it and the recovery, or a tenth of a second without one.
 //!
-//! A finding belongs to the period in which its [`Span`] begins. But one crash can lose the writes of every period, so a loss belongs
-//! to a fault within its span, if there is one. That needs evidence, since a write that was dropped at once and missed only by a final
-//! read has every later fault in its span too. [`Timeline::may_blame_later_faults`] says what counts.
+//! One crash can undo the writes of every period, so a finding belongs to a fault within its [`Span`], if there is one, and otherwise
+//! to the period in which that begins. But a write that was dropped at once, and missed only by a final read, has every later fault in
+//! its span too. So blaming those needs [evidence](Timeline::may_blame_later_faults).
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -33,13 +33,27 @@ const RECOVERY_NS: u64 = 1_000_000_000;
 /// The start of one in so many operations is kept, to tell how much of the load lies before a finding.
 const SAMPLE_EVERY: u64 = 10;
 
-/// The number of findings of each incident, by the start of its period.
-pub(super) type Incidents = BTreeMap<u64, u64>;
+/// The incidents of an anomaly, by the start of their periods.
+pub(super) type Incidents = BTreeMap<u64, Incident>;
+
+#[derive(Debug, Clone, Copy, Default)]
+pub(super) struct Incident {
+    pub(super) findings: u64,
+    pub(super) has_crash: bool,
+}
+
+/// The period of one or more faults.
+pub(super) struct Period {
+    start: u64,
+    end: u64,
+    /// Whether one of them restarts a node, or changes its data.
+    has_crash: bool,
+}
 
 /// The faults and the load of a run.
 pub(super) struct Timeline {
     /// The periods of the faults, in order.
-    faults: Vec<Range<u64>>,
+    faults: Vec<Period>,
     /// The load without faults, and that with them.
     pub(super) loads: [Load; 2],
 }
@@ -61,7 +75,7 @@ impl Load {
 
 impl Timeline {
     /// `load` passes the start of each operation that succeeded to its argument.
-    pub(super) fn new(faults: Vec<Range<u64>>, load: impl FnOnce(&mut dyn FnMut(u64))) -> Self {
+    pub(super) fn new(faults: Vec<Period>, load: impl FnOnce(&mut dyn FnMut(u64))) -> Self {
         let mut timeline = Self { faults, loads: Default::default() };
         load(&mut |start_ns| {
             let load = &mut timeline.loads[usize::from(timeline.fault_at(start_ns).is_some())];
@@ -72,9 +86,9 @@ impl Timeline {
         timeline
     }
 
-    /// The incidents without faults, and those with one. `is_loss` says that the findings are about lost data.
-    pub(super) fn incidents(&self, spans: &[Span], is_loss: bool) -> [Incidents; 2] {
-        let may_blame_later = self.may_blame_later_faults(spans, is_loss);
+    /// The incidents without faults, and those with one.
+    pub(super) fn incidents(&self, spans: &[Span]) -> [Incidents; 2] {
+        let may_blame_later = self.may_blame_later_faults(spans);
         let suspects = |span: &Span| {
             self.faults_in(span.from_ns, if may_blame_later { span.to_ns } else { span.from_ns })
         };
@@ -85,7 +99,7 @@ impl Timeline {
             let Range { start, end } = suspects(span);
             let findings = match start < end {
                 true => by_suspects.entry((start, end)).or_default(),
-                false => incidents[0].entry(span.from_ns - span.from_ns % SLOT_NS).or_default(),
+                false => &mut incidents[0].entry(span.from_ns - span.from_ns % SLOT_NS).or_default().findings,
             };
             *findings += span.findings;
         }
@@ -97,15 +111,16 @@ impl Timeline {
         }
         for ((start, end), findings) in by_suspects {
             let culprit = (start..end).rev().max_by_key(|&fault| explains[fault]).unwrap_or(start);
-            *incidents[1].entry(self.faults[culprit].start).or_default() += findings;
+            let Period { start, has_crash, .. } = self.faults[culprit];
+            incidents[1].entry(start).or_insert(Incident { findings: 0, has_crash }).findings += findings;
         }
         incidents
     }
 
-    /// Whether a finding may be due to a fault that began after its cause. It may if the load shows such losses, because it would
+    /// Whether a finding may be due to a fault that began after its cause. It may if the load shows such findings, because it would
     /// then also show at once the writes that are dropped without a fault. It also may if the causes stop at some fault.
-    fn may_blame_later_faults(&self, spans: &[Span], is_loss: bool) -> bool {
-        if is_loss && spans.iter().any(|span| span.is_shown_in_load) {
+    fn may_blame_later_faults(&self, spans: &[Span]) -> bool {
+        if spans.iter().any(|span| span.is_shown_in_load) {
             return true;
         }
         let slots = Vec::from_iter(BTreeSet::from_iter(spans.iter().map(|span| span.from_ns / SLOT_NS)));
@@ -141,22 +156,23 @@ pub(super) fn chance(here: u64, there: u64, share: f64) -> f64 {
 }
 
 /// The periods of the faults, in order. Those that overlap are one.
-pub(super) fn fault_periods(plan: &Plan) -> Vec<Range<u64>> {
+pub(super) fn fault_periods(plan: &Plan) -> Vec<Period> {
     let faults = plan.faults.iter().filter(|fault| fault.fault != TOLD);
-    let mut windows = Vec::from_iter(faults.filter_map(|fault| {
+    let mut periods = Vec::from_iter(faults.filter_map(|fault| {
         let (confirmed, healed) = fault.window(u64::MAX)?;
         let ordered = fault.planned.map_or(confirmed, |[start, _]| start);
-        Some((ordered.clamp(confirmed.saturating_sub(CONFIRMATION_NS), confirmed), healed))
+        let start = ordered.clamp(confirmed.saturating_sub(CONFIRMATION_NS), confirmed);
+        Some(Period { start: start.saturating_sub(SLOT_NS), end: healed, has_crash: fault.facts().outlasts_heal })
     }));
-    windows.sort_unstable();
-
-    let mut periods: Vec<Range<u64>> = Vec::new();
-    for (from, to) in windows.into_iter().map(|(from, to)| (from.saturating_sub(SLOT_NS), to)) {
-        match periods.last_mut() {
-            Some(last) if from <= last.end => last.end = last.end.max(to),
-            _ => periods.push(from..to),
+    periods.sort_unstable_by_key(|period| period.start);
+    periods.dedup_by(|next, last| {
+        let overlaps = next.start <= last.end;
+        if overlaps {
+            (last.end, last.has_crash) = (last.end.max(next.end), last.has_crash || next.has_crash);
         }
-    }
+        overlaps
+    });
+
     let mut next = u64::MAX;
     for period in periods.iter_mut().rev() {
         (period.end, next) = (period.end.saturating_add(RECOVERY_NS).min(next), period.start);
@@ -172,10 +188,11 @@ pub(super) mod tests {
 
     pub(in super::super) const SECOND: u64 = 1_000_000_000;
 
-    /// A run of 30 s with 200 operations a second. A fault lasts for a second from each of these seconds.
-    pub(in super::super) fn timeline(faults: &[u64]) -> Timeline {
-        let faults = faults.iter().map(|second| second * SECOND..(second + 1) * SECOND).collect();
-        Timeline::new(faults, |add| (0..6_000).for_each(|nth| add(nth * SECOND / 200)))
+    /// A run of 30 s with 200 operations a second. A crash or another fault lasts for a second from each of these seconds.
+    pub(in super::super) fn timeline(crashes: &[u64], others: &[u64]) -> Timeline {
+        let period = |second| Period { start: second * SECOND, end: (second + 1) * SECOND, has_crash: crashes.contains(&second) };
+        let faults = (0..30).filter(|second| crashes.contains(second) || others.contains(second)).map(period);
+        Timeline::new(faults.collect(), |add| (0..6_000).for_each(|nth| add(nth * SECOND / 200)))
     }
 
     /// `count` findings whose causes are spread evenly over these seconds. `shown` gives the time of each one's wrong response.
@@ -193,24 +210,19 @@ pub(super) mod tests {
         let at = |second| move |_| second * SECOND;
         let (at_once, in_the_end) = (|ns| ns, at(31));
         let cold_and_hot = [spread(8, 0..24, in_the_end), spread(2, 24..26, at(27))].concat();
-        for (what, spans, is_loss, slots, faults) in [
-            ("one crash loses everything", spread(260, 0..26, at(27)), true, 0, vec![260]),
-            ("mostly on keys that only final reads read", cold_and_hot, true, 0, vec![10]),
-            (
-                "each crash does",
-                [spread(50, 0..5, at(6)), spread(100, 6..16, at(17))].concat(),
-                true,
-                0,
-                vec![50, 100],
-            ),
-            ("only final reads show it, but it stops", spread(160, 0..16, in_the_end), true, 0, vec![160]),
-            ("a crash resets a generator", spread(160, 0..16, |ns| ns + 14 * SECOND), false, 0, vec![160]),
-            ("writes are dropped at once", spread(300, 0..30, at_once), true, 270, vec![10; 3]),
-            ("only final reads show that", spread(300, 0..30, in_the_end), true, 270, vec![10; 3]),
-            ("IDs repeat at random", spread(300, 0..30, |_| 30 * SECOND - 1), false, 270, vec![10; 3]),
+        let two_wipes = [spread(50, 0..5, at(6)), spread(100, 6..16, at(17))].concat();
+        for (what, spans, slots, faults) in [
+            ("one crash loses everything", spread(260, 0..26, at(27)), 0, vec![260]),
+            ("mostly on keys that only final reads read", cold_and_hot, 0, vec![10]),
+            ("two crashes do", two_wipes, 0, vec![50, 100]),
+            ("the last crash undoes a second", spread(25, 25..26, at(27)), 0, vec![25]),
+            ("only final reads show a loss, but it stops", spread(160, 0..16, in_the_end), 0, vec![160]),
+            ("writes are dropped at once", spread(300, 0..30, at_once), 270, vec![10; 3]),
+            ("only final reads show that", spread(300, 0..30, in_the_end), 270, vec![10; 3]),
         ] {
-            let [without, with] = timeline(&[5, 16, 26]).incidents(&spans, is_loss);
-            assert_eq!((without.len(), Vec::from_iter(with.into_values())), (slots, faults), "{what}");
+            let [without, with] = timeline(&[5, 16, 26], &[]).incidents(&spans);
+            let sizes = Vec::from_iter(with.values().map(|incident| incident.findings));
+            assert_eq!((without.len(), sizes), (slots, faults), "{what}");
         }
     }
 

@@ -4,6 +4,8 @@ use growler_checker::evaluation::{Options, evaluate};
 use growler_checker::history::{Event, History, HistoryBuilder};
 use growler_plan::{FaultEntry, Plan};
 use growler_results::history::long::Operations;
+use rand::rngs::ChaCha8Rng;
+use rand::{RngExt, SeedableRng};
 
 use super::lossy_server::LossyServer;
 use super::*;
@@ -139,9 +141,9 @@ fn one_crash_that_loses_everything_may_be_chance() {
     for (model, promise) in MODELS {
         let usual = LossyServer { crashes: &CRASHES, ..LossyServer::new(model) };
         for wipes in [&CRASHES[1..2], &CRASHES[2..]] {
-            let [failing, _] =
+            let [failing, possible] =
                 rises(&served(usual, promise), &served(LossyServer { wipes, ..usual }, promise));
-            assert_eq!(failing, [""; 0], "{model}, {promise}, {wipes:?}");
+            assert!(failing.is_empty() && !possible.is_empty(), "{model}, {promise}, {wipes:?}: {failing:?}, {possible:?}");
         }
     }
 }
@@ -214,4 +216,32 @@ fn an_initial_value_does_not_move_the_findings() {
     };
     assert!(origins(None).len() > 200);
     assert_eq!(origins(Some(0)), origins(None));
+}
+
+/// In 30 s with a crash in every third second, IDs are generated. `id` gives each one, from its position and its predecessor.
+fn ids_under_crashes(mut id: impl FnMut(u64, u64) -> u64) -> Run {
+    const CRASHES: [u64; 9] = [300, 600, 900, 1_200, 1_500, 1_800, 2_100, 2_400, 2_700];
+    let (mut history, mut last) = (HistoryBuilder::new(), 0);
+    for nth in 0..3_000 {
+        last = id(nth, last);
+        history = history.invoke(0, "generate", ()).ok(0, last);
+    }
+    let server = LossyServer { crashes: &CRASHES, ..LossyServer::new("unique-ids") };
+    checked(server.model, "linearizable", &LossyServer::timed(history), server.faults())
+}
+
+#[test]
+fn each_reset_of_a_generator_is_one_incident() {
+    let resets = |at: &'static [u64]| ids_under_crashes(|nth, last| if at.contains(&nth) { 0 } else { last + 1 });
+    let [failing, possible] = rises(&resets(&[2_700]), &resets(&[300, 900, 1_800]));
+    assert!(failing.is_empty() && possible.is_empty(), "{failing:?}, {possible:?}");
+}
+
+#[test]
+fn a_rise_in_random_repeats_under_faults_fails() {
+    let repeats = |every: u64| {
+        let mut rng = ChaCha8Rng::seed_from_u64(1);
+        ids_under_crashes(|nth, _| if nth % every == every - 1 { rng.random_range(0..nth) } else { nth })
+    };
+    assert_only_the_rise_fails(&repeats(2_000), &repeats(11));
 }

@@ -46,8 +46,12 @@ impl LossyServer {
                 history = self.read(history, key, &log);
             }
         }
-        let mut events =
-            keys.into_iter().fold(history, |history, key| self.read(history, key, &log)).events();
+        Self::timed(keys.into_iter().fold(history, |history, key| self.read(history, key, &log)))
+    }
+
+    /// Spreads the load over 30 s, and marks the operations after it as final.
+    pub(super) fn timed(history: HistoryBuilder) -> Vec<Event> {
+        let mut events = history.events();
         for event in &mut events {
             event.time = event.index * OPERATION_NS / 2;
             event.via = (event.index >= 2 * OPERATIONS).then(|| "final".into());

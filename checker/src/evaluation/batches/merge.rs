@@ -142,7 +142,9 @@ fn keep_new_kinds(earlier: &Report, report: &mut Report) {
     let mut kinds: BTreeSet<_> = earlier.findings.iter().map(FindingClass::of).collect_tree();
     let new = report.findings.iter().filter(|finding| kinds.insert(FindingClass::of(finding)));
     let keys: BTreeSet<_> = new.map(|finding| finding.anomaly.key.clone()).collect_tree();
-    report.findings.retain(|finding| keys.contains(&finding.anomaly.key));
+    for omitted in report.findings.extract_if(.., |finding| !keys.contains(&finding.anomaly.key)) {
+        report.unlisted_origins.add(&omitted);
+    }
     report.reach.retain(|reach| keys.contains(&reach.key));
 }
 

@@ -230,10 +230,14 @@ impl<'o, 'h> Remainder<'o, 'h> {
         let (alike, others): (Vec<&Entry>, Vec<&Entry>) = { self.left.entries.iter() }
             .filter(|entry| entry.says(facet))
             .partition(|entry| kinds.of(entry, facet).is_some_and(|kind| wrong.contains(&kind)));
-        let Some((last, _)) = self.findings.last_mut() else { return };
-        // A baseline must see that the anomaly went on.
+        // A baseline must see that the anomaly went on. The rest is most likely to have the name that most findings have.
+        let count = |name: &str| self.findings.iter().filter(|(finding, _)| finding.name() == name).count();
+        let usual = (0..self.findings.len()).max_by_key(|&at| count(self.findings[at].0.name()));
+        let Some((usual, _)) = usual.map(|at| &mut self.findings[at]) else { return };
         let uncounted = kinds.plainly_wrong(&alike).into_iter().map(|entry| &self.recorded.ops[entry.op]);
-        last.recurrences.extend(uncounted.map(|op| Origin::new(hash_of(op.key()), op.index, op.index, &[])));
+        usual.recurrences.extend(uncounted.map(|op| Origin::new(hash_of(op.key()), op.index, op.index, &[])));
+
+        let Some((last, _)) = self.findings.last_mut() else { return };
         // Failed writes are not entries, so some outcomes may always remain.
         let is_any_left = !others.is_empty() || facet == Facet::Acknowledgements;
         if is_last || !is_any_left {

@@ -16,7 +16,7 @@
 //! A result with several parts, such as a list, is denied for one part and trusted for the rest ([`Vocabulary::parts`]).
 //! Only the budget or the bound on naming ends the check early, and then the rest is undecided.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::super::general::{Answer, Limits};
 use super::super::merge::{ObjectReport, Unaffected, are_stale_reads, plain_finding, unproved};
@@ -440,19 +440,18 @@ impl<V: Vocabulary> ObjectCheck<'_, V> {
     /// Counts and weakens, without proofs, the entries at fault in violations of this `kind`. Call it once enough
     /// findings of the kind are listed. `first` is an entry that is known to be at fault.
     fn count_all(&mut self, object: &mut Object<'_, V::Op>, kind: &str, first: usize) {
-        let mut denied = BTreeSet::from_iter(self.check.vocabulary.at_fault(&object.jobs(), kind));
-        denied.retain(|&at| self.is_whole(object, at));
-        if !denied.contains(&first) {
-            denied = BTreeSet::from([first]);
+        let at_fault = self.check.vocabulary.at_fault(&object.jobs(), kind);
+        let mut denied = BTreeMap::from_iter(at_fault.into_iter().map(|[at, shown]| (at, shown)));
+        denied.retain(|&at, _| self.is_whole(object, at));
+        if !denied.contains_key(&first) {
+            denied = BTreeMap::from([(first, first)]);
         }
-        // A lost element shows only later, and no earlier than the listed ones did.
-        let shown = self.listing.findings.last().and_then(Finding::origin).map_or(0, |listed| listed.shown);
-        for &at in &denied {
-            let (dropped, index) = (self.record_denial(object, at), object.operation(at).index);
-            let origin = Origin::new(hash_of(object.key), index, shown.max(index), &[]);
-            self.listing.count(kind, Some(origin), vec![dropped]);
+        for (&at, &shown) in &denied {
+            let [cause, shown] = [at, shown].map(|at| object.operation(at).index);
+            let dropped = self.record_denial(object, at);
+            self.listing.count(kind, Some(Origin::new(hash_of(object.key), cause, shown, &[])), vec![dropped]);
         }
-        object.set_aside(|at, _| denied.contains(&at));
+        object.set_aside(|at, _| denied.contains_key(&at));
     }
 
     /// Weakens the entry `denied` permanently or, given a `part`, drops only that part of its result. Returns the

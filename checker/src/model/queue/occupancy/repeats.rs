@@ -16,25 +16,26 @@ use crate::history::Moment;
 
 impl Occupancy<'_> {
     /// The indices of the jobs to blame for violations of the anomaly named `kind`: dequeues, or enqueues for `lost-enqueue`.
-    /// It may miss some, and is empty for an anomaly that is not a queue's. With `is_fifo`, the dequeue of a later element also
-    /// proves a loss.
-    pub(crate) fn at_fault(&self, kind: &str, is_fifo: bool) -> Vec<usize> {
+    /// Each comes with the dequeue that shows it. It may miss some, and is empty for an anomaly that is not a queue's. With
+    /// `is_fifo`, the dequeue of a later element also proves a loss.
+    pub(crate) fn at_fault(&self, kind: &str, is_fifo: bool) -> Vec<[usize; 2]> {
         let (taken, left): (Vec<Stay>, Vec<Stay>) =
             self.stays().into_iter().partition(|stay| stay.taken.is_some());
-        match kind {
+        let dequeues = match kind {
             DOUBLE_DEQUEUE => self.repeated_takes(),
             FALSE_EMPTY => self.empties(&taken).1,
             OUT_OF_ORDER_DEQUEUE => self.overtakers(&taken).1,
             LOST_ENQUEUE => {
-                let span = |job: usize| (self.jobs[job].call, self.jobs[job].ret);
+                let span = |job: usize| (self.jobs[job].call, self.jobs[job].ret, job);
                 let mut witnesses: Vec<_> = self.empties(&taken).0.into_iter().map(span).collect();
                 if is_fifo {
-                    witnesses.extend(self.overtakers(&taken).0.iter().map(|(put, take)| (put.at, take.at)));
+                    witnesses.extend(self.overtakers(&taken).0.iter().map(|(put, take)| (put.at, take.at, take.job)));
                 }
-                self.lost(&left, witnesses)
+                return self.lost(&left, witnesses);
             }
             _ => Vec::new(),
-        }
+        };
+        dequeues.into_iter().map(|job| [job; 2]).collect()
     }
 
     /// The dequeues after the first of each element that was enqueued once. Skips an element whose first dequeue returned
@@ -90,22 +91,21 @@ impl Occupancy<'_> {
         (in_order, at_fault)
     }
 
-    /// The enqueues of the lost elements: those in `left`, which no dequeue returned, that indeterminate dequeues
-    /// cannot have removed in time.
+    /// The enqueues of the lost elements, each with its witness: those in `left`, which no dequeue returned, that indeterminate
+    /// dequeues cannot have removed in time.
     ///
-    /// A *witness* is a pair of moments `(before, gone)`: every element that was in the queue before `before` had left
-    /// it by `gone`. A response that found the queue empty is a witness, and so is an in-order dequeue from a FIFO
-    /// queue.
-    fn lost(&self, left: &[Stay], mut witnesses: Vec<(Moment, Moment)>) -> Vec<usize> {
-        witnesses.sort_unstable_by_key(|&(_, gone)| gone);
+    /// A *witness* is a job with two moments, `before` and `gone`: every element that was in the queue before `before` had left
+    /// it by `gone`. A response that found the queue empty is a witness, and so is an in-order dequeue from a FIFO queue.
+    fn lost(&self, left: &[Stay], mut witnesses: Vec<(Moment, Moment, usize)>) -> Vec<[usize; 2]> {
+        witnesses.sort_unstable_by_key(|&(_, gone, _)| gone);
         let (mut left, mut takers) = (left.iter().peekable(), self.takers.iter().peekable());
         let mut lost = Vec::new();
-        for (before, gone) in witnesses {
+        for (before, gone, witness) in witnesses {
             while let Some(&(_, most)) = takers.next_if(|&&(call, _)| call <= gone) {
                 left.by_ref().take(usize::try_from(most).unwrap_or(usize::MAX)).for_each(drop);
             }
             while let Some(stay) = left.next_if(|stay| stay.from < before) {
-                lost.push(stay.put);
+                lost.push([stay.put, witness]);
             }
         }
         lost
