@@ -139,7 +139,8 @@ impl Part {
                 starts.get(starts.len() * quarter / 4).map_or(0.0, |start| load.share_before(*start))
             };
             Self {
-                findings: (incidents.iter().map(|incident| incident.findings).sum::<u64>() as f64 * scale).round() as u64,
+                findings: (incidents.iter().map(|incident| incident.findings).sum::<u64>() as f64 * scale)
+                    .round() as u64,
                 operations: load.operations,
                 incidents,
                 // The findings without an origin may have continued for as long again, in proportion.
@@ -174,7 +175,8 @@ impl Part {
 
         let crashes = Vec::from_iter(self.incidents.iter().copied().filter(|incident| incident.has_crash));
         let of_sizes = chance_of_sizes(&self.incidents, before).min(chance_of_sizes(&crashes, before));
-        chance(self.incidents.len() as u64, before.incidents, share).min(chance(larger as u64, 0, share) * of_sizes)
+        chance(self.incidents.len() as u64, before.incidents, share)
+            .min(chance(larger as u64, 0, share) * of_sizes)
     }
 }
 
@@ -329,7 +331,8 @@ mod tests {
             (many, &[8, 17, 29], false),
             (many, many, true),
         ] {
-            let (timeline, usual, now) = (timeline(crashes, &[]), losses(crashes, &[]), losses(crashes, wipes));
+            let (timeline, usual, now) =
+                (timeline(crashes, &[]), losses(crashes, &[]), losses(crashes, wipes));
             assert_eq!(rise(&timeline, &usual, &now), Some(fails), "{wipes:?} of {crashes:?}");
             assert_eq!(rise(&timeline, &now, &now), None, "{wipes:?} of {crashes:?}, as recorded");
 
@@ -345,7 +348,8 @@ mod tests {
     #[test]
     fn large_losses_in_every_crash_fail_whatever_else_is_lost() {
         let (crashes, partitions) = ([5, 14, 23], [2, 8, 17, 26]);
-        let in_each = |faults: &[u64], count| Vec::from_iter(faults.iter().map(|second| at(second * SECOND, count)));
+        let in_each =
+            |faults: &[u64], count| Vec::from_iter(faults.iter().map(|second| at(second * SECOND, count)));
         let (wipes, small) = (in_each(&crashes, 240), in_each(&partitions, 2));
         for (what, before, now) in [
             ("no fault lost anything before", vec![at(SECOND, 1)], wipes.clone()),
@@ -360,7 +364,9 @@ mod tests {
         let (mut rng, timeline) = (ChaCha8Rng::seed_from_u64(1), timeline(&MANY_FAULTS, &[]));
         let mut draw = || {
             let crashes = MANY_FAULTS.into_iter().filter(|_| rng.random_bool(0.4));
-            Vec::from_iter(crashes.flat_map(|second| spread(25, second - 1..second, move |_| second * SECOND)))
+            Vec::from_iter(
+                crashes.flat_map(|second| spread(25, second - 1..second, move |_| second * SECOND)),
+            )
         };
         let pairs = std::iter::repeat_with(|| (draw(), draw()));
         let known = pairs.filter(|(before, _)| !before.is_empty()).take(1_000);

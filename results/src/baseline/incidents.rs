@@ -162,7 +162,11 @@ pub(super) fn fault_periods(plan: &Plan) -> Vec<Period> {
         let (confirmed, healed) = fault.window(u64::MAX)?;
         let ordered = fault.planned.map_or(confirmed, |[start, _]| start);
         let start = ordered.clamp(confirmed.saturating_sub(CONFIRMATION_NS), confirmed);
-        Some(Period { start: start.saturating_sub(SLOT_NS), end: healed, has_crash: fault.facts().outlasts_heal })
+        Some(Period {
+            start: start.saturating_sub(SLOT_NS),
+            end: healed,
+            has_crash: fault.facts().outlasts_heal,
+        })
     }));
     periods.sort_unstable_by_key(|period| period.start);
     periods.dedup_by(|next, last| {
@@ -190,7 +194,11 @@ pub(super) mod tests {
 
     /// A run of 30 s with 200 operations a second. A crash or another fault lasts for a second from each of these seconds.
     pub(in super::super) fn timeline(crashes: &[u64], others: &[u64]) -> Timeline {
-        let period = |second| Period { start: second * SECOND, end: (second + 1) * SECOND, has_crash: crashes.contains(&second) };
+        let period = |second| Period {
+            start: second * SECOND,
+            end: (second + 1) * SECOND,
+            has_crash: crashes.contains(&second),
+        };
         let faults = (0..30).filter(|second| crashes.contains(second) || others.contains(second)).map(period);
         Timeline::new(faults.collect(), |add| (0..6_000).for_each(|nth| add(nth * SECOND / 200)))
     }

@@ -143,7 +143,10 @@ fn one_crash_that_loses_everything_may_be_chance() {
         for wipes in [&CRASHES[1..2], &CRASHES[2..]] {
             let [failing, possible] =
                 rises(&served(usual, promise), &served(LossyServer { wipes, ..usual }, promise));
-            assert!(failing.is_empty() && !possible.is_empty(), "{model}, {promise}, {wipes:?}: {failing:?}, {possible:?}");
+            assert!(
+                failing.is_empty() && !possible.is_empty(),
+                "{model}, {promise}, {wipes:?}: {failing:?}, {possible:?}"
+            );
         }
     }
 }
@@ -232,7 +235,8 @@ fn ids_under_crashes(mut id: impl FnMut(u64, u64) -> u64) -> Run {
 
 #[test]
 fn each_reset_of_a_generator_is_one_incident() {
-    let resets = |at: &'static [u64]| ids_under_crashes(|nth, last| if at.contains(&nth) { 0 } else { last + 1 });
+    let resets =
+        |at: &'static [u64]| ids_under_crashes(|nth, last| if at.contains(&nth) { 0 } else { last + 1 });
     let [failing, possible] = rises(&resets(&[2_700]), &resets(&[300, 900, 1_800]));
     assert!(failing.is_empty() && possible.is_empty(), "{failing:?}, {possible:?}");
 }

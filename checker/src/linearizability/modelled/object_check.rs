@@ -449,7 +449,11 @@ impl<V: Vocabulary> ObjectCheck<'_, V> {
         for (&at, &shown) in &denied {
             let [cause, shown] = [at, shown].map(|at| object.operation(at).index);
             let dropped = self.record_denial(object, at);
-            self.listing.count(kind, Some(Origin::new(hash_of(object.key), cause, shown, &[])), vec![dropped]);
+            self.listing.count(
+                kind,
+                Some(Origin::new(hash_of(object.key), cause, shown, &[])),
+                vec![dropped],
+            );
         }
         object.set_aside(|at, _| denied.contains_key(&at));
     }

@@ -229,7 +229,11 @@ impl Vocabulary for DrainedQueue {
 
     fn at_fault(&self, jobs: &[Job<Call>], kind: &str) -> Vec<[usize; 2]> {
         let plain = SplitJobs::of(jobs);
-        Queue.at_fault(&plain.jobs, kind).into_iter().map(|pair| pair.map(|job| plain.origins[job].0)).collect()
+        Queue
+            .at_fault(&plain.jobs, kind)
+            .into_iter()
+            .map(|pair| pair.map(|job| plain.origins[job].0))
+            .collect()
     }
 
     fn can_help(&self, strong: &[&Call]) -> impl Fn(&Call) -> bool {

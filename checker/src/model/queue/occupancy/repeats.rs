@@ -29,7 +29,9 @@ impl Occupancy<'_> {
                 let span = |job: usize| (self.jobs[job].call, self.jobs[job].ret, job);
                 let mut witnesses: Vec<_> = self.empties(&taken).0.into_iter().map(span).collect();
                 if is_fifo {
-                    witnesses.extend(self.overtakers(&taken).0.iter().map(|(put, take)| (put.at, take.at, take.job)));
+                    witnesses.extend(
+                        self.overtakers(&taken).0.iter().map(|(put, take)| (put.at, take.at, take.job)),
+                    );
                 }
                 return self.lost(&left, witnesses);
             }
