@@ -114,7 +114,7 @@ impl Occurrences {
         let parts = self.0.get(name)?.iter().zip(recorded.parts()).zip(PARTS);
         let rises =
             parts.filter(|((now, before), _)| now.is_far_above(before)).map(|((now, before), when)| Rise {
-                fails: now.is_lasting && now.chance(&before) < CHANCE_MAX,
+                fails: now.is_lasting && now.chance(&before, recorded) < CHANCE_MAX,
                 figures: format!(
                     "{} during {} {when}, up from {} during {}",
                     count(now.findings),
@@ -169,27 +169,35 @@ impl Part {
     /// Each incident of the two runs is as likely to be in this one as its share of the operations says, and so is each of the
     /// largest. That alone needs ten large incidents, but a run may have only two crashes. So the sizes count too, of all
     /// incidents or of those with a crash.
-    fn chance(&self, before: &Tally) -> f64 {
+    fn chance(&self, before: &Tally, recorded: &Frequency) -> f64 {
         let share = self.operations as f64 / (self.operations as f64 + before.operations as f64);
         let larger = self.incidents.iter().filter(|incident| incident.findings > before.largest).count();
 
         let crashes = Vec::from_iter(self.incidents.iter().copied().filter(|incident| incident.has_crash));
-        let of_sizes = chance_of_sizes(&self.incidents, before).min(chance_of_sizes(&crashes, before));
-        chance(self.incidents.len() as u64, before.incidents, share)
-            .min(chance(larger as u64, 0, share) * of_sizes)
+        // A part without incidents says nothing about their sizes, but the other one does.
+        let usual = [*before]
+            .into_iter()
+            .chain(recorded.parts())
+            .find(|tally| tally.incidents > 0)
+            .unwrap_or_default();
+        let of_sizes = chance_of_sizes(&self.incidents, &usual).min(chance_of_sizes(&crashes, &usual));
+
+        let of_ranks = chance(larger as u64, 0, share);
+        // Fisher's method gives the probability of so small a product of two probabilities.
+        let of_both = of_ranks * of_sizes * (1.0 - (of_ranks * of_sizes).ln());
+        chance(self.incidents.len() as u64, before.incidents, share).min(of_ranks).min(of_both)
     }
 }
 
 /// The probability that most of these incidents, and at least two, exceed every recorded one by as much as they do.
 ///
 /// It assumes that two incidents differ `n`-fold with a probability of at most 1/`n`, and pairs each of that majority with a recorded
-/// one. A minority counts for nothing, however large, because it may be a rare accident. A baseline without incidents counts as having
-/// one of one finding, so that it does not make a weaker gate.
+/// one. A minority counts for nothing, however large, because it may be a rare accident.
 fn chance_of_sizes(largest_first: &[Incident], before: &Tally) -> f64 {
     let majority = (largest_first.len() / 2 + 1).max(2);
     let Some(least) = largest_first.get(majority - 1) else { return 1.0 };
-    let ratio = before.largest.max(1) as f64 / least.findings as f64;
-    ratio.min(1.0).powf(before.incidents.clamp(1, majority as u64) as f64)
+    let ratio = before.largest as f64 / least.findings as f64;
+    ratio.min(1.0).powf(before.incidents.min(majority as u64) as f64)
 }
 
 impl Tally {
@@ -352,7 +360,7 @@ mod tests {
             |faults: &[u64], count| Vec::from_iter(faults.iter().map(|second| at(second * SECOND, count)));
         let (wipes, small) = (in_each(&crashes, 240), in_each(&partitions, 2));
         for (what, before, now) in [
-            ("no fault lost anything before", vec![at(SECOND, 1)], wipes.clone()),
+            ("no fault lost anything before", vec![at(SECOND, 1), at(20 * SECOND, 1)], wipes.clone()),
             ("more partitions lose a little", small.clone(), [wipes, small].concat()),
         ] {
             assert_eq!(rise(&timeline(&crashes, &partitions), &before, &now), Some(true), "{what}");
