@@ -167,7 +167,7 @@ impl Ending {
         let plan = self.stored_plan();
         let evaluation = checked.evaluation.clone();
         let step = move || {
-            let occurrences = Occurrences::of(&evaluation, loaded.operations(), &plan);
+            let occurrences = Occurrences::of(&evaluation, loaded.operations(), &test, &plan);
             let assessment = loaded.operations().assess(&objectives, Some((&test, &end)), Some(&plan));
             loaded.recording.verify().map(|()| (assessment, occurrences))
         };

@@ -18,7 +18,9 @@ use growler_plan::Plan;
 use serde::{Deserialize, Serialize};
 
 use super::incidents::{CHANCE_MAX, FACTOR, Incident, Timeline, chance, fault_periods};
-use super::spans::{Span, Spans, is_load};
+use super::spans::{Span, Spans};
+use crate::TestFile;
+use crate::files::phase_kind::PhaseKind;
 use crate::history::long::Operations;
 use crate::text::words::{count, counted};
 
@@ -77,17 +79,21 @@ pub(super) struct Rise {
 impl Occurrences {
     /// Finds when the anomalies of `evaluation` showed. It reads the operations only if there are findings.
     #[must_use]
-    pub fn of(evaluation: &Evaluation, operations: Operations<'_>, plan: &Plan) -> Self {
+    pub fn of(evaluation: &Evaluation, operations: Operations<'_>, test: &TestFile, plan: &Plan) -> Self {
         let origins = origins(evaluation);
         if origins.is_empty() {
             return Self::default();
         }
         let mut spans = Spans::new(origins.values().flatten());
+        // Not every workload marks its final reads.
+        let load_end_ns = PhaseKind::FinalReads.find(&test.timings).map_or(u64::MAX, |phase| phase.start_ns);
         let timeline = Timeline::new(fault_periods(plan), |add| {
             operations.each_chunk(&mut |chunk| {
                 for op in chunk {
-                    spans.add(op);
-                    if op.outcome() == Outcome::Ok && is_load(op) {
+                    let is_load =
+                        op.start_ns() < load_end_ns && !op.is_marked_final() && !op.is_provisional();
+                    spans.add(op, is_load);
+                    if op.outcome() == Outcome::Ok && is_load {
                         add(op.start_ns());
                     }
                 }

@@ -126,7 +126,9 @@ impl Timeline {
         let slots = Vec::from_iter(BTreeSet::from_iter(spans.iter().map(|span| span.from_ns / SLOT_NS)));
         self.faults.iter().any(|fault| {
             let before = slots.partition_point(|slot| slot * SLOT_NS < fault.end);
-            let (after, share) = (slots.len() - before, self.share_before(fault.end));
+            // The load goes on during a fault's period, and may end with it.
+            let stop_ns = slots[..before].last().map_or(0, |slot| (slot + 1) * SLOT_NS).max(fault.start);
+            let (after, share) = (slots.len() - before, self.share_before(stop_ns));
             before as f64 * (1.0 - share) >= FACTOR * after as f64 * share
                 && chance(before as u64, after as u64, share) < CHANCE_MAX
         })
@@ -225,10 +227,11 @@ pub(super) mod tests {
             ("two crashes do", two_wipes, 0, vec![50, 100]),
             ("the last crash undoes a second", spread(25, 25..26, at(27)), 0, vec![25]),
             ("only final reads show a loss, but it stops", spread(160, 0..16, in_the_end), 0, vec![160]),
-            ("writes are dropped at once", spread(300, 0..30, at_once), 270, vec![10; 3]),
-            ("only final reads show that", spread(300, 0..30, in_the_end), 270, vec![10; 3]),
+            ("it stops a second before the load", spread(290, 0..29, in_the_end), 0, vec![290]),
+            ("writes are dropped at once", spread(300, 0..30, at_once), 260, vec![10; 4]),
+            ("only final reads show that", spread(300, 0..30, in_the_end), 260, vec![10; 4]),
         ] {
-            let [without, with] = timeline(&[5, 16, 26], &[]).incidents(&spans);
+            let [without, with] = timeline(&[5, 16, 26, 29], &[]).incidents(&spans);
             let sizes = Vec::from_iter(with.values().map(|incident| incident.findings));
             assert_eq!((without.len(), sizes), (slots, faults), "{what}");
         }

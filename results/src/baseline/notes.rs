@@ -91,7 +91,8 @@ fn next_steps(run: &Changes, is_worse: bool) -> Vec<Note> {
         ));
     }
     for rise in &run.possible_rises {
-        notes.push(Note::plain(format!("chance can explain a rise of {rise}; a longer run may tell")));
+        let (name, workload, figures) = (&rise.name, &run.workload, rise.detail());
+        notes.push(Note::plain(format!("{name} rose in {workload}, but chance can explain that{figures}")));
     }
     if has_losses && !run.update {
         notes

@@ -10,11 +10,6 @@ use growler_checker::finding::Origin;
 use growler_checker::history::key_groups::connected_keys;
 use growler_checker::history::{Operation, Outcome};
 
-/// False for final reads and checkpoints, which only reveal what happened before them.
-pub(super) fn is_load(op: &Operation<'_>) -> bool {
-    !op.is_marked_final() && !op.is_provisional()
-}
-
 /// The time in which some findings arose.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Span {
@@ -50,9 +45,9 @@ impl Spans {
         spans
     }
 
-    /// Takes the next operation.
-    pub(super) fn add(&mut self, op: &Operation<'_>) {
-        let times = Times { start_ns: op.start_ns(), end_ns: op.last_event_ns(), is_load: is_load(op) };
+    /// Takes the next operation. `is_load` is false for final reads and checkpoints, which only reveal what happened before them.
+    pub(super) fn add(&mut self, op: &Operation<'_>, is_load: bool) {
+        let times = Times { start_ns: op.start_ns(), end_ns: op.last_event_ns(), is_load };
         self.cited.entry(op.index).and_modify(|cited| *cited = Some(times));
         if times.is_load && is_write(op) && op.outcome() != Outcome::Fail {
             let mut note =
@@ -115,7 +110,11 @@ mod tests {
             let origin =
                 Origin { cause, earliest, shown, key: hash_of(Some(&key.into())), findings: 1, elements: 1 };
             let mut spans = Spans::new([origin].iter());
-            History::new(&events).unwrap().operations().iter().for_each(|op| spans.add(op));
+            History::new(&events)
+                .unwrap()
+                .operations()
+                .iter()
+                .for_each(|op| spans.add(op, !op.is_marked_final()));
             let span = spans.of(&origin, 1).unwrap();
             assert_eq!((span.from_ns, span.to_ns, span.is_shown_in_load), expected, "{what}");
         }

@@ -354,7 +354,7 @@ impl RecordedRun {
     #[must_use]
     pub fn occurrences(&self, evaluation: &Evaluation, operations: Operations<'_>) -> Occurrences {
         let plan = self.folder.read_json(&self.folder.plan_json()).ok().flatten();
-        Occurrences::of(evaluation, operations, &plan.unwrap_or_default())
+        Occurrences::of(evaluation, operations, &self.test, &plan.unwrap_or_default())
     }
 
     /// Reads the run that a history belongs to. `history` is the path of its file or of the run directory. `None` if there is no

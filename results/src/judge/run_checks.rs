@@ -98,7 +98,11 @@ impl RunChecks {
         // A run without faults tests recovery only on growler's own nodes, where failed final reads count as not recovered.
         let is_foreign = end.coverage.ending.as_ref().map_or(unwatched.is_some(), |ending| !ending.ours);
         // Only the first workload of a run has the record of its faults.
-        let why = if test.chosen.is_some() { "the run's first workload has this check" } else { "no fault was injected" };
+        let why = if test.chosen.is_some() {
+            "the run's first workload has this check"
+        } else {
+            "no fault was injected"
+        };
         let no_faults = (is_foreign && end.coverage.faults.is_empty()).then_some(why);
         let cut_short = end.is_cut_short().then_some("the run was cut short, or its environment failed");
         let recovery =

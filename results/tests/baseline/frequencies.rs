@@ -3,26 +3,27 @@
 use growler_checker::evaluation::{Options, evaluate};
 use growler_checker::history::{Event, History, HistoryBuilder};
 use growler_plan::{FaultEntry, Plan};
+use growler_results::files::test_file::Phase;
 use growler_results::history::long::Operations;
 use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
 
-use super::lossy_server::LossyServer;
+use super::lossy_server::{LOAD_NS, LossyServer};
 use super::*;
 
 fn checked(model: &str, promise: &str, events: &[Event], faults: Vec<FaultEntry>) -> Run {
-    checked_with(&options(model, promise), events, faults)
+    checked_with(&options(model, promise), &TestFile::default(), events, faults)
 }
 
 fn options(model: &str, promise: &str) -> Options {
     Options { model: Some(model.to_owned()), promise: Some(promise.to_owned()), ..Options::default() }
 }
 
-fn checked_with(options: &Options, events: &[Event], faults: Vec<FaultEntry>) -> Run {
+fn checked_with(options: &Options, test: &TestFile, events: &[Event], faults: Vec<FaultEntry>) -> Run {
     let history = History::new(events).unwrap();
     let evaluation = evaluate(&history, options).unwrap();
     let plan = Plan { faults, ..Plan::default() };
-    let occurrences = Occurrences::of(&evaluation, Operations::Short(history.operations()), &plan);
+    let occurrences = Occurrences::of(&evaluation, Operations::Short(history.operations()), test, &plan);
     Run { evaluation, occurrences, ..Run::default() }
 }
 
@@ -125,7 +126,13 @@ const MODELS: [(&str, &str); 4] = [
 const CRASHES: [u64; 3] = [900, 1_700, 2_900];
 
 fn served(server: LossyServer, promise: &str) -> Run {
-    checked(server.model, promise, &server.history(), server.faults())
+    let mut test = TestFile::default();
+    test.timings.phases.push(Phase {
+        name: "final reads".to_owned(),
+        start_ns: LOAD_NS,
+        end_ns: 2 * LOAD_NS,
+    });
+    checked_with(&options(server.model, promise), &test, &server.history(), server.faults())
 }
 
 /// The known anomalies of `now` whose rise fails the gate, and those whose rise may be chance.
@@ -139,8 +146,9 @@ fn rises(before: &Run, now: &Run) -> [Vec<String>; 2] {
 #[test]
 fn one_crash_that_loses_everything_may_be_chance() {
     for (model, promise) in MODELS {
-        let usual = LossyServer { crashes: &CRASHES, ..LossyServer::new(model) };
-        for wipes in [&CRASHES[1..2], &CRASHES[2..]] {
+        // The first crash loses the last writes of some keys, so that registers have known losses too.
+        let usual = LossyServer { crashes: &[1_000, 2_100, 2_900], ..LossyServer::new(model) };
+        for wipes in [&[2_100], &[2_900]] {
             let [failing, possible] =
                 rises(&served(usual, promise), &served(LossyServer { wipes, ..usual }, promise));
             assert!(
@@ -159,7 +167,7 @@ fn a_gate_mentions_a_rise_that_may_be_chance() {
     assert_eq!(results.verdict, Pass);
     assert_eq!(
         Digest::of(results.baseline.as_slice()).unwrap().details().last().unwrap(),
-        "chance can explain a rise of lost-element: 1\u{202f}452 during 330 operations under faults, up from 6 during 330; a longer run may tell"
+        "lost-element rose in w, but chance can explain that: 1\u{202f}452 during 330 operations under faults, up from 6 during 330"
     );
 }
 
@@ -187,6 +195,21 @@ fn crashes_that_lose_everything_do_not_hide_dropped_writes() {
 }
 
 #[test]
+fn a_rise_that_only_final_transactions_reveal_fails() {
+    let server = |drops_every| {
+        // Each key is replaced before the load reads it.
+        let server = LossyServer {
+            crashes: &CRASHES,
+            drops_every,
+            key_lifetime: 4,
+            ..LossyServer::new("list-append")
+        };
+        served(server, "strict-serializable")
+    };
+    assert_only_the_rise_fails(&server(499), &server(7));
+}
+
+#[test]
 fn a_rise_on_keys_that_last_the_whole_run_fails() {
     for (model, promise) in MODELS {
         let usual = LossyServer { drops_every: 43, key_lifetime: u64::MAX, ..LossyServer::new(model) };
@@ -209,7 +232,7 @@ fn an_initial_value_does_not_move_the_findings() {
         }
         let options =
             Options { initial: initial.map(|element| json!([element])), ..options("set", "linearizable") };
-        let reports = checked_with(&options, &events, Vec::new()).evaluation.reports;
+        let reports = checked_with(&options, &TestFile::default(), &events, Vec::new()).evaluation.reports;
         let unlisted = reports
             .values()
             .flat_map(|report| report.unlisted_origins.iter())

@@ -10,6 +10,9 @@ const OPERATIONS: u64 = 3_000;
 const OPERATION_NS: u64 = 10_000_000;
 const ACTIVE_KEYS: u64 = 4;
 
+/// When the final reads begin.
+pub(super) const LOAD_NS: u64 = OPERATIONS * OPERATION_NS;
+
 #[derive(Debug, Clone, Copy)]
 pub(super) struct LossyServer {
     pub model: &'static str,
@@ -49,12 +52,12 @@ impl LossyServer {
         Self::timed(keys.into_iter().fold(history, |history, key| self.read(history, key, &log)))
     }
 
-    /// Spreads the load over 30 s, and marks the operations after it as final.
+    /// Spreads the load over 30 s, and marks the operations after it as final. A run does not mark transactions.
     pub(super) fn timed(history: HistoryBuilder) -> Vec<Event> {
         let mut events = history.events();
         for event in &mut events {
             event.time = event.index * OPERATION_NS / 2;
-            event.via = (event.index >= 2 * OPERATIONS).then(|| "final".into());
+            event.via = (event.index >= 2 * OPERATIONS && event.f != "txn").then(|| "final".into());
         }
         events
     }
