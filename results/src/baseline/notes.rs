@@ -57,8 +57,10 @@ pub(super) fn of(runs: &[Changes], may_update: bool) -> Vec<String> {
     let unwritten: Vec<String> = unwritten.map(|run| unwritten_part(&run.workload, runs)).collect();
     let unwritten = distinct(unwritten.iter());
     if !unwritten.is_empty() {
+        let has_cases = runs.iter().any(|run| run.sweep > 0);
+        let exception = if has_cases { ", or a case that may have crashed the server" } else { "" };
         notes.push(Note::plain(format!(
-            "not updated for {}: only a run that otherwise passes is recorded, or a case that may have crashed the server",
+            "not updated for {}: only a run that otherwise passes is recorded{exception}",
             unwritten.join(", ")
         )));
     }

@@ -30,7 +30,9 @@ pub(super) fn of(contents: &Contents<'_>) -> String {
         Some(Verdict::Pass) if changes.is_some_and(|changes| changes.written) => {
             "The baseline now records this run.".to_owned()
         }
-        Some(Verdict::Pass) if changes.is_some() => "Nothing is worse than in the baseline.".to_owned(),
+        Some(Verdict::Pass) if changes.is_some() => {
+            "The gate found no regression from the baseline.".to_owned()
+        }
         Some(Verdict::Violation) if changes.is_some_and(Changes::has_only_rises) => {
             "A known anomaly has become far more frequent than in the baseline.".to_owned()
         }
