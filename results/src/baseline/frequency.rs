@@ -87,7 +87,7 @@ impl Occurrences {
         let mut spans = Spans::new(origins.values().flatten());
         // Not every workload marks its final reads.
         let load_end_ns = PhaseKind::FinalReads.find(&test.timings).map_or(u64::MAX, |phase| phase.start_ns);
-        let timeline = Timeline::new(fault_periods(plan), |add| {
+        let mut timeline = Timeline::new(fault_periods(plan), |add| {
             operations.each_chunk(&mut |chunk| {
                 for op in chunk {
                     let is_load =
@@ -100,12 +100,17 @@ impl Occurrences {
             });
         });
 
+        let dated = |name: &str, origins: &[Origin]| {
+            Vec::from_iter(origins.iter().filter_map(|origin| spans.of(origin, weight(name, origin))))
+        };
+        let stale = origins.iter().filter(|(name, _)| Severity::of(name) == Severity::Stale);
+        timeline.has_stale_load =
+            stale.flat_map(|(name, origins)| dated(name, origins)).any(|span| span.is_shown_in_load);
+
         let parts = |(name, origins): (&str, Vec<Origin>)| {
-            let dated =
-                Vec::from_iter(origins.iter().filter_map(|origin| spans.of(origin, weight(name, origin))));
             let known: u64 = origins.iter().map(|origin| origin.findings).sum();
             let scale = count_of(name, evaluation).max(known) as f64 / known as f64;
-            (name.to_owned(), Part::all(&timeline, &dated, scale))
+            (name.to_owned(), Part::all(&timeline, &dated(name, &origins), scale))
         };
         Self(origins.into_iter().map(parts).collect())
     }
@@ -197,13 +202,14 @@ impl Part {
 
 /// The probability that most of these incidents, and at least two, exceed every recorded one by as much as they do.
 ///
-/// It assumes that two incidents differ `n`-fold with a probability of at most 1/`n`, and pairs each of that majority with a recorded
+/// It assumes that two incidents differ `n`-fold with a probability of at most 1/`n`, and pairs each of a majority with a recorded
 /// one. A minority counts for nothing, however large, because it may be a rare accident.
 fn chance_of_sizes(largest_first: &[Incident], before: &Tally) -> f64 {
     let majority = (largest_first.len() / 2 + 1).max(2);
-    let Some(least) = largest_first.get(majority - 1) else { return 1.0 };
-    let ratio = before.largest as f64 / least.findings as f64;
-    ratio.min(1.0).powf(before.incidents.min(majority as u64) as f64)
+    let of_largest = |(least, count): (&Incident, u64)| {
+        (before.largest as f64 / least.findings as f64).powf(before.incidents.min(count) as f64)
+    };
+    largest_first.iter().zip(1..).skip(majority - 1).map(of_largest).fold(1.0, f64::min)
 }
 
 impl Tally {

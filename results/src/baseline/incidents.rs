@@ -56,6 +56,8 @@ pub(super) struct Timeline {
     faults: Vec<Period>,
     /// The load without faults, and that with them.
     pub(super) loads: [Load; 2],
+    /// Whether some response of the load was found to be stale.
+    pub(super) has_stale_load: bool,
 }
 
 /// Operations that succeeded.
@@ -76,7 +78,7 @@ impl Load {
 impl Timeline {
     /// `load` passes the start of each operation that succeeded to its argument.
     pub(super) fn new(faults: Vec<Period>, load: impl FnOnce(&mut dyn FnMut(u64))) -> Self {
-        let mut timeline = Self { faults, loads: Default::default() };
+        let mut timeline = Self { faults, loads: Default::default(), has_stale_load: false };
         load(&mut |start_ns| {
             let load = &mut timeline.loads[usize::from(timeline.fault_at(start_ns).is_some())];
             load.samples.extend(load.operations.is_multiple_of(SAMPLE_EVERY).then_some(start_ns));
@@ -117,10 +119,11 @@ impl Timeline {
         incidents
     }
 
-    /// Whether a finding may be due to a fault that began after its cause. It may if the load shows such findings, because it would
-    /// then also show at once the writes that are dropped without a fault. It also may if the causes stop at some fault.
+    /// Whether a finding may be due to a fault that began after its cause. It may if the load shows such findings or stale
+    /// responses, because it would then also show at once the writes that are dropped without a fault. It also may if the causes stop
+    /// at some fault.
     fn may_blame_later_faults(&self, spans: &[Span]) -> bool {
-        if spans.iter().any(|span| span.is_shown_in_load) {
+        if self.has_stale_load || spans.iter().any(|span| span.is_shown_in_load) {
             return true;
         }
         let slots = Vec::from_iter(BTreeSet::from_iter(spans.iter().map(|span| span.from_ns / SLOT_NS)));

@@ -1,6 +1,9 @@
 //! A known anomaly that has become far more frequent fails a gate, from the history to the verdict.
 
-use growler_checker::evaluation::{Options, evaluate};
+use std::time::Duration;
+
+use growler_checker::durability::{Durability, FinalPhase};
+use growler_checker::evaluation::{self, Options, evaluate};
 use growler_checker::history::{Event, History, HistoryBuilder};
 use growler_plan::{FaultEntry, Plan};
 use growler_results::files::test_file::Phase;
@@ -21,7 +24,10 @@ fn options(model: &str, promise: &str) -> Options {
 
 fn checked_with(options: &Options, test: &TestFile, events: &[Event], faults: Vec<FaultEntry>) -> Run {
     let history = History::new(events).unwrap();
-    let evaluation = evaluate(&history, options).unwrap();
+    dated(evaluate(&history, options).unwrap(), &history, test, faults)
+}
+
+fn dated(evaluation: Evaluation, history: &History<'_>, test: &TestFile, faults: Vec<FaultEntry>) -> Run {
     let plan = Plan { faults, ..Plan::default() };
     let occurrences = Occurrences::of(&evaluation, Operations::Short(history.operations()), test, &plan);
     Run { evaluation, occurrences, ..Run::default() }
@@ -125,14 +131,18 @@ const MODELS: [(&str, &str); 4] = [
 /// Each crash follows the writes of all active keys.
 const CRASHES: [u64; 3] = [900, 1_700, 2_900];
 
-fn served(server: LossyServer, promise: &str) -> Run {
+fn with_final_reads() -> TestFile {
     let mut test = TestFile::default();
     test.timings.phases.push(Phase {
         name: "final reads".to_owned(),
         start_ns: LOAD_NS,
         end_ns: 2 * LOAD_NS,
     });
-    checked_with(&options(server.model, promise), &test, &server.history(), server.faults())
+    test
+}
+
+fn served(server: LossyServer, promise: &str) -> Run {
+    checked_with(&options(server.model, promise), &with_final_reads(), &server.history(), server.faults())
 }
 
 /// The known anomalies of `now` whose rise fails the gate, and those whose rise may be chance.
@@ -197,16 +207,17 @@ fn crashes_that_lose_everything_do_not_hide_dropped_writes() {
 #[test]
 fn a_rise_that_only_final_transactions_reveal_fails() {
     let server = |drops_every| {
-        // Each key is replaced before the load reads it.
-        let server = LossyServer {
-            crashes: &CRASHES,
-            drops_every,
-            key_lifetime: 4,
-            ..LossyServer::new("list-append")
-        };
-        served(server, "strict-serializable")
+        let server = LossyServer { crashes: &CRASHES, drops_every, ..LossyServer::new("list-append") };
+        let (events, promise) = (server.history(), "serializable");
+        let history = History::new(&events).unwrap();
+        let phase = FinalPhase { from_ns: LOAD_NS, wait: Duration::ZERO, is_bound: true };
+        let check = Box::new(Durability::of(server.model, promise, phase).unwrap());
+        let checks = evaluation::Plan::of_checks(server.model, promise, vec![check], &history, false);
+        let mut evaluation = checks.begin();
+        checks.run(&history, &mut evaluation);
+        dated(evaluation, &history, &with_final_reads(), server.faults())
     };
-    assert_only_the_rise_fails(&server(499), &server(7));
+    assert_only_the_rise_fails(&server(499), &server(23));
 }
 
 #[test]
