@@ -75,7 +75,7 @@ pub struct Finding {
     /// If it is a sample: the number of findings that directly followed it under its first name, and were only counted.
     #[serde(skip)]
     pub(crate) stands_for: u64,
-    /// Later findings like this one that have no proof, but an origin of their own. They share whatever name this one gets.
+    /// Later findings like this one that have no proof, but an origin of their own. They get its final name, and then move to the report.
     #[serde(skip)]
     pub(crate) recurrences: Vec<Origin>,
     /// The names of other anomalies that would explain the same responses. `--allow` and `--expect` do not match them. Absent if

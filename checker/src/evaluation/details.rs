@@ -34,6 +34,7 @@ const COMPLETED: usize = 3;
 
 pub(super) fn complete_all(report: &mut Report, setting: Setting<'_, '_>) {
     complete_listed(&mut report.findings, setting);
+    report.findings.iter_mut().for_each(|finding| report.unlisted_origins.take_recurrences(finding));
 
     let mut unlisted = std::mem::take(&mut report.unlisted);
     for finding in &mut unlisted {

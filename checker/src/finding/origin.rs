@@ -2,8 +2,8 @@
 
 use super::facts::eventual::EventualFacts;
 use super::{Facts, Finding, Op};
+use crate::anomaly::Dropped;
 use crate::history::key_groups::hash_of;
-use crate::verdict::Dropped;
 
 /// The operations, by index, between which some findings arose.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

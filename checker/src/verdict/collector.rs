@@ -80,7 +80,7 @@ impl Findings {
             .map(|cause| (finding.name().to_owned(), finding.anomaly.key.clone(), cause));
         if let Some(&earlier) = cause.as_ref().and_then(|cause| self.causes.get(cause)) {
             // Reads with one cause reveal one event, but each wrong grant of an ID or a lock is an event of its own. It arose
-            // after the other grant in its proof.
+            // after the first operation of its proof.
             let finding = Finding { cause: finding.anomaly.ops.first().copied().map(Op::Index), ..finding };
             if matches!(finding.facts, Facts::Grant(_)) {
                 self.report.unlisted_origins.add(&finding);

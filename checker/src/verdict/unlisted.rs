@@ -35,6 +35,13 @@ impl UnlistedOrigins {
         self.of(finding.name()).origins.extend(finding.origins());
     }
 
+    /// Takes over the recurrences of a listed finding, which must have its final name.
+    pub(crate) fn take_recurrences(&mut self, finding: &mut Finding) {
+        if !finding.recurrences.is_empty() {
+            self.of(finding.name()).origins.append(&mut finding.recurrences);
+        }
+    }
+
     /// Records that a diagnosis has renamed a finding that was counted as `old_name`.
     pub(crate) fn note_renamed(&mut self, old_name: &str, finding: &Finding) {
         self.of(old_name).renamed += finding.stands_for + finding.recurrences.len() as u64;

@@ -60,7 +60,7 @@ pub(crate) fn recorded_terms(
 /// The check of a run's final reads, if it made any and its consistency model needs that check.
 pub(crate) fn durability(test: &TestFile, model: &str, promise: &str) -> Option<Box<dyn Check>> {
     let phase = FinalPhase {
-        from_ns: PhaseKind::FinalReads.find(&test.timings)?.start_ns,
+        from_ns: PhaseKind::final_reads_ns(&test.timings)?,
         wait: duration(test.options.get(RECOVERY)?.as_str()?).ok()?,
         is_bound: Arguments::recorded(test).is_ok_and(|given| given.has(RECOVERY)),
     };

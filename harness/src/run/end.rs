@@ -22,6 +22,7 @@ use growler_checker::sensitivity::ending::keep_blind_ends;
 use growler_checker::verdict::{Check, Report};
 use growler_results::baseline::Occurrences;
 use growler_results::files::exchanges::ExchangeLog;
+use growler_results::files::phase_kind::PhaseKind;
 use growler_results::judge::{Checked, Judgement, judge_findings};
 use growler_results::verdict::{Companion, Reason, Results, Verdict};
 use growler_results::{RecordedRun, RunFolder};
@@ -167,7 +168,8 @@ impl Ending {
         let plan = self.stored_plan();
         let evaluation = checked.evaluation.clone();
         let step = move || {
-            let occurrences = Occurrences::of(&evaluation, loaded.operations(), &test, &plan);
+            let final_reads_ns = PhaseKind::final_reads_ns(&test.timings);
+            let occurrences = Occurrences::of(&evaluation, loaded.operations(), &plan, final_reads_ns);
             let assessment = loaded.operations().assess(&objectives, Some((&test, &end)), Some(&plan));
             loaded.recording.verify().map(|()| (assessment, occurrences))
         };

@@ -19,8 +19,6 @@ use serde::{Deserialize, Serialize};
 
 use super::incidents::{CHANCE_MAX, FACTOR, Incident, Timeline, chance, fault_periods};
 use super::spans::{Span, Spans};
-use crate::TestFile;
-use crate::files::phase_kind::PhaseKind;
 use crate::history::long::Operations;
 use crate::text::words::{count, counted};
 
@@ -77,16 +75,21 @@ pub(super) struct Rise {
 }
 
 impl Occurrences {
-    /// Finds when the anomalies of `evaluation` showed. It reads the operations only if there are findings.
+    /// Finds when the anomalies of `evaluation` showed. It reads the operations only if there are findings. `final_reads_ns`
+    /// is when the final reads began, since not every workload marks them.
     #[must_use]
-    pub fn of(evaluation: &Evaluation, operations: Operations<'_>, test: &TestFile, plan: &Plan) -> Self {
+    pub fn of(
+        evaluation: &Evaluation,
+        operations: Operations<'_>,
+        plan: &Plan,
+        final_reads_ns: Option<u64>,
+    ) -> Self {
         let origins = origins(evaluation);
         if origins.is_empty() {
             return Self::default();
         }
         let mut spans = Spans::new(origins.values().flatten());
-        // Not every workload marks its final reads.
-        let load_end_ns = PhaseKind::FinalReads.find(&test.timings).map_or(u64::MAX, |phase| phase.start_ns);
+        let load_end_ns = final_reads_ns.unwrap_or(u64::MAX);
         let mut timeline = Timeline::new(fault_periods(plan), |add| {
             operations.each_chunk(&mut |chunk| {
                 for op in chunk {
@@ -125,7 +128,7 @@ impl Occurrences {
         let parts = self.0.get(name)?.iter().zip(recorded.parts()).zip(PARTS);
         let rises =
             parts.filter(|((now, before), _)| now.is_far_above(before)).map(|((now, before), when)| Rise {
-                fails: now.is_lasting && now.chance(&before, recorded) < CHANCE_MAX,
+                fails: now.is_lasting && now.chance(&before) < CHANCE_MAX,
                 figures: format!(
                     "{} during {} {when}, up from {} during {}",
                     count(now.findings),
@@ -180,22 +183,17 @@ impl Part {
     /// Each incident of the two runs is as likely to be in this one as its share of the operations says, and so is each of the
     /// largest. That alone needs ten large incidents, but a run may have only two crashes. So the sizes count too, of all
     /// incidents or of those with a crash.
-    fn chance(&self, before: &Tally, recorded: &Frequency) -> f64 {
+    fn chance(&self, before: &Tally) -> f64 {
         let share = self.operations as f64 / (self.operations as f64 + before.operations as f64);
         let larger = self.incidents.iter().filter(|incident| incident.findings > before.largest).count();
 
         let crashes = Vec::from_iter(self.incidents.iter().copied().filter(|incident| incident.has_crash));
-        // A part without incidents says nothing about their sizes, but the other one does.
-        let usual = [*before]
-            .into_iter()
-            .chain(recorded.parts())
-            .find(|tally| tally.incidents > 0)
-            .unwrap_or_default();
-        let of_sizes = chance_of_sizes(&self.incidents, &usual).min(chance_of_sizes(&crashes, &usual));
+        let of_sizes = chance_of_sizes(&self.incidents, before).min(chance_of_sizes(&crashes, before));
 
         let of_ranks = chance(larger as u64, 0, share);
         // Fisher's method gives the probability of so small a product of two probabilities.
-        let of_both = of_ranks * of_sizes * (1.0 - (of_ranks * of_sizes).ln());
+        let product = (of_ranks * of_sizes).max(f64::MIN_POSITIVE);
+        let of_both = product * (1.0 - product.ln());
         chance(self.incidents.len() as u64, before.incidents, share).min(of_ranks).min(of_both)
     }
 }
@@ -366,16 +364,21 @@ mod tests {
     }
 
     #[test]
-    fn large_losses_in_every_crash_fail_whatever_else_is_lost() {
+    fn large_losses_in_every_crash_fail_if_small_ones_were_recorded() {
         let (crashes, partitions) = ([5, 14, 23], [2, 8, 17, 26]);
         let in_each =
             |faults: &[u64], count| Vec::from_iter(faults.iter().map(|second| at(second * SECOND, count)));
         let (wipes, small) = (in_each(&crashes, 240), in_each(&partitions, 2));
-        for (what, before, now) in [
-            ("no fault lost anything before", vec![at(SECOND, 1), at(20 * SECOND, 1)], wipes.clone()),
-            ("more partitions lose a little", small.clone(), [wipes, small].concat()),
+        for (what, before, now, fails) in [
+            ("more partitions lose a little", small.clone(), [wipes.clone(), small].concat(), true),
+            (
+                "nothing tells how much a fault used to lose",
+                vec![at(SECOND, 1), at(20 * SECOND, 1)],
+                wipes,
+                false,
+            ),
         ] {
-            assert_eq!(rise(&timeline(&crashes, &partitions), &before, &now), Some(true), "{what}");
+            assert_eq!(rise(&timeline(&crashes, &partitions), &before, &now), Some(fails), "{what}");
         }
     }
 

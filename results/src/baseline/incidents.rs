@@ -92,7 +92,10 @@ impl Timeline {
     pub(super) fn incidents(&self, spans: &[Span]) -> [Incidents; 2] {
         let may_blame_later = self.may_blame_later_faults(spans);
         let suspects = |span: &Span| {
-            self.faults_in(span.from_ns, if may_blame_later { span.to_ns } else { span.from_ns })
+            self.faults_in(
+                span.from_ns,
+                if may_blame_later || span.is_shown_in_load { span.to_ns } else { span.from_ns },
+            )
         };
 
         let mut incidents: [Incidents; 2] = Default::default();
@@ -119,19 +122,30 @@ impl Timeline {
         incidents
     }
 
-    /// Whether a finding may be due to a fault that began after its cause. It may if the load shows such findings or stale
-    /// responses, because it would then also show at once the writes that are dropped without a fault. It also may if the causes stop
-    /// at some fault.
+    /// Whether what only a final read shows may be due to a fault that began after its cause.
+    ///
+    /// It may if the load shows such findings or stale responses, because it would then also show at once the writes that are dropped
+    /// without a fault. That does not count if a final read shows one that no fault can explain. It also may if the causes stop.
     fn may_blame_later_faults(&self, spans: &[Span]) -> bool {
-        if self.has_stale_load || spans.iter().any(|span| span.is_shown_in_load) {
-            return true;
-        }
+        let needs_no_fault =
+            |span: &Span| !span.is_shown_in_load && self.faults_in(span.from_ns, span.to_ns).is_empty();
+        let is_visible = self.has_stale_load || spans.iter().any(|span| span.is_shown_in_load);
+        (is_visible && !spans.iter().any(needs_no_fault)) || self.stop_with_a_fault(spans)
+    }
+
+    /// Whether the causes are far rarer after some fault than before it, and chance cannot explain that.
+    fn stop_with_a_fault(&self, spans: &[Span]) -> bool {
         let slots = Vec::from_iter(BTreeSet::from_iter(spans.iter().map(|span| span.from_ns / SLOT_NS)));
+        // The last span may be a sample, which stands for later findings.
+        let last =
+            spans.iter().max_by_key(|span| span.from_ns).map_or(0, |span| span.findings.saturating_sub(1));
+        let undated = last as f64 / spans.iter().map(|span| span.findings).sum::<u64>().max(1) as f64;
+
         self.faults.iter().any(|fault| {
             let before = slots.partition_point(|slot| slot * SLOT_NS < fault.end);
             // The load goes on during a fault's period, and may end with it.
             let stop_ns = slots[..before].last().map_or(0, |slot| (slot + 1) * SLOT_NS).max(fault.start);
-            let (after, share) = (slots.len() - before, self.share_before(stop_ns));
+            let (after, share) = (slots.len() - before, (self.share_before(stop_ns) + undated).min(1.0));
             before as f64 * (1.0 - share) >= FACTOR * after as f64 * share
                 && chance(before as u64, after as u64, share) < CHANCE_MAX
         })
@@ -237,6 +251,19 @@ pub(super) mod tests {
             let [without, with] = timeline(&[5, 16, 26, 29], &[]).incidents(&spans);
             let sizes = Vec::from_iter(with.values().map(|incident| incident.findings));
             assert_eq!((without.len(), sizes), (slots, faults), "{what}");
+        }
+    }
+
+    #[test]
+    fn steady_losses_are_not_blamed_on_the_last_fault() {
+        let until = |second| spread(10 * second, 0..second, |_| 31 * SECOND);
+        let beside_one_in_the_load = [until(30), spread(1, 3..4, |ns| ns)].concat();
+        let mut sampled = until(29);
+        sampled.last_mut().unwrap().findings = 11;
+        for (what, spans, last_fault) in
+            [("the load shows one", beside_one_in_the_load, 26), ("the last are a sample", sampled, 29)]
+        {
+            assert_eq!(timeline(&[last_fault], &[]).incidents(&spans)[0].len(), 290, "{what}");
         }
     }
 

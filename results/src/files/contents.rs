@@ -16,6 +16,7 @@ use growler_checker::{Evaluation, Options};
 use growler_plan::{FaultEntry, Plan};
 use serde::de::DeserializeOwned;
 
+use super::phase_kind::PhaseKind;
 use crate::baseline::Occurrences;
 use crate::files::exchanges::ExchangesFile;
 use crate::files::leaders::{self, Tenure};
@@ -354,7 +355,12 @@ impl RecordedRun {
     #[must_use]
     pub fn occurrences(&self, evaluation: &Evaluation, operations: Operations<'_>) -> Occurrences {
         let plan = self.folder.read_json(&self.folder.plan_json()).ok().flatten();
-        Occurrences::of(evaluation, operations, &self.test, &plan.unwrap_or_default())
+        Occurrences::of(
+            evaluation,
+            operations,
+            &plan.unwrap_or_default(),
+            PhaseKind::final_reads_ns(&self.test.timings),
+        )
     }
 
     /// Reads the run that a history belongs to. `history` is the path of its file or of the run directory. `None` if there is no

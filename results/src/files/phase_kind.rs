@@ -28,6 +28,12 @@ impl PhaseKind {
         Some(main.end_ns.saturating_sub(first.start_ns))
     }
 
+    /// When the final reads began. `None` if the run made none.
+    #[must_use]
+    pub fn final_reads_ns(timings: &Timings) -> Option<u64> {
+        Some(Self::FinalReads.find(timings)?.start_ns)
+    }
+
     /// Its name in files and on the terminal.
     #[must_use]
     pub fn name(self) -> &'static str {

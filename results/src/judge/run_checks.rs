@@ -99,7 +99,7 @@ impl RunChecks {
         let is_foreign = end.coverage.ending.as_ref().map_or(unwatched.is_some(), |ending| !ending.ours);
         // Only the first workload of a run has the record of its faults.
         let why = if test.chosen.is_some() {
-            "the run's first workload has this check"
+            "it is left to the run's first workload"
         } else {
             "no fault was injected"
         };

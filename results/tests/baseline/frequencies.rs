@@ -6,7 +6,6 @@ use growler_checker::durability::{Durability, FinalPhase};
 use growler_checker::evaluation::{self, Options, evaluate};
 use growler_checker::history::{Event, History, HistoryBuilder};
 use growler_plan::{FaultEntry, Plan};
-use growler_results::files::test_file::Phase;
 use growler_results::history::long::Operations;
 use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
@@ -15,21 +14,32 @@ use super::lossy_server::{LOAD_NS, LossyServer};
 use super::*;
 
 fn checked(model: &str, promise: &str, events: &[Event], faults: Vec<FaultEntry>) -> Run {
-    checked_with(&options(model, promise), &TestFile::default(), events, faults)
+    checked_with(&options(model, promise), None, events, faults)
 }
 
 fn options(model: &str, promise: &str) -> Options {
     Options { model: Some(model.to_owned()), promise: Some(promise.to_owned()), ..Options::default() }
 }
 
-fn checked_with(options: &Options, test: &TestFile, events: &[Event], faults: Vec<FaultEntry>) -> Run {
+fn checked_with(
+    options: &Options,
+    final_reads_ns: Option<u64>,
+    events: &[Event],
+    faults: Vec<FaultEntry>,
+) -> Run {
     let history = History::new(events).unwrap();
-    dated(evaluate(&history, options).unwrap(), &history, test, faults)
+    dated(evaluate(&history, options).unwrap(), &history, final_reads_ns, faults)
 }
 
-fn dated(evaluation: Evaluation, history: &History<'_>, test: &TestFile, faults: Vec<FaultEntry>) -> Run {
+fn dated(
+    evaluation: Evaluation,
+    history: &History<'_>,
+    final_reads_ns: Option<u64>,
+    faults: Vec<FaultEntry>,
+) -> Run {
     let plan = Plan { faults, ..Plan::default() };
-    let occurrences = Occurrences::of(&evaluation, Operations::Short(history.operations()), test, &plan);
+    let occurrences =
+        Occurrences::of(&evaluation, Operations::Short(history.operations()), &plan, final_reads_ns);
     Run { evaluation, occurrences, ..Run::default() }
 }
 
@@ -131,18 +141,8 @@ const MODELS: [(&str, &str); 4] = [
 /// Each crash follows the writes of all active keys.
 const CRASHES: [u64; 3] = [900, 1_700, 2_900];
 
-fn with_final_reads() -> TestFile {
-    let mut test = TestFile::default();
-    test.timings.phases.push(Phase {
-        name: "final reads".to_owned(),
-        start_ns: LOAD_NS,
-        end_ns: 2 * LOAD_NS,
-    });
-    test
-}
-
 fn served(server: LossyServer, promise: &str) -> Run {
-    checked_with(&options(server.model, promise), &with_final_reads(), &server.history(), server.faults())
+    checked_with(&options(server.model, promise), Some(LOAD_NS), &server.history(), server.faults())
 }
 
 /// The known anomalies of `now` whose rise fails the gate, and those whose rise may be chance.
@@ -215,7 +215,7 @@ fn a_rise_that_only_final_transactions_reveal_fails() {
         let checks = evaluation::Plan::of_checks(server.model, promise, vec![check], &history, false);
         let mut evaluation = checks.begin();
         checks.run(&history, &mut evaluation);
-        dated(evaluation, &history, &with_final_reads(), server.faults())
+        dated(evaluation, &history, Some(LOAD_NS), server.faults())
     };
     assert_only_the_rise_fails(&server(499), &server(23));
 }
@@ -243,7 +243,7 @@ fn an_initial_value_does_not_move_the_findings() {
         }
         let options =
             Options { initial: initial.map(|element| json!([element])), ..options("set", "linearizable") };
-        let reports = checked_with(&options, &TestFile::default(), &events, Vec::new()).evaluation.reports;
+        let reports = checked_with(&options, None, &events, Vec::new()).evaluation.reports;
         let unlisted = reports
             .values()
             .flat_map(|report| report.unlisted_origins.iter())

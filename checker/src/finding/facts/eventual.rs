@@ -70,7 +70,14 @@ facts! {
         /// A final read shows a sibling that a write had reconciled.
         UnresolvedSiblings { conflict: State, write: State, replaced: String, observed: State },
         /// The last read of a set lacks an element that was known to be there. `first_miss` is the first that lacks it for good.
-        LostElement { element: Value, add: Op, last_seen: Option<Op>, first_miss: Option<Op>, read: Op },
+        LostElement {
+            element: Value,
+            add: Op,
+            last_seen: Option<Op>,
+            #[serde(skip_serializing_if = "Option::is_none")]
+            first_miss: Option<Op>,
+            read: Op,
+        },
         /// One final read has an element, and a later one lacks it.
         ElementDiverged { element: Value, add: Op, last_seen: Op, read: Op },
         /// No final read has an acknowledged element that nobody removed.

@@ -333,11 +333,11 @@ impl<V: Vocabulary> ObjectCheck<'_, V> {
         let (check, vocabulary) = (self.check, &self.check.vocabulary);
         let unexplained = vocabulary.unexplained(&object.jobs());
         let fault = unexplained.as_ref().and_then(|found| found.fault);
-        if let Some(Fault { kind, denied, .. }) = fault
+        if let Some(Unexplained { job, fault: Some(Fault { kind, denied, .. }), .. }) = unexplained
             && self.listing.is_full(kind)
             && self.is_whole(object, denied)
         {
-            self.count_all(object, kind, denied);
+            self.count_all(object, kind, (denied, job));
             return true;
         }
         let suspects = unexplained.as_ref().map(Unexplained::suspects).unwrap_or_default();
@@ -438,13 +438,13 @@ impl<V: Vocabulary> ObjectCheck<'_, V> {
     }
 
     /// Counts and weakens, without proofs, the entries at fault in violations of this `kind`. Call it once enough
-    /// findings of the kind are listed. `first` is an entry that is known to be at fault.
-    fn count_all(&mut self, object: &mut Object<'_, V::Op>, kind: &str, first: usize) {
+    /// findings of the kind are listed. `first` is an entry that is known to be at fault, and the one that shows it.
+    fn count_all(&mut self, object: &mut Object<'_, V::Op>, kind: &str, first: (usize, usize)) {
         let at_fault = self.check.vocabulary.at_fault(&object.jobs(), kind);
         let mut denied = BTreeMap::from_iter(at_fault.into_iter().map(|[at, shown]| (at, shown)));
         denied.retain(|&at, _| self.is_whole(object, at));
-        if !denied.contains_key(&first) {
-            denied = BTreeMap::from([(first, first)]);
+        if !denied.contains_key(&first.0) {
+            denied = BTreeMap::from([first]);
         }
         for (&at, &shown) in &denied {
             let [cause, shown] = [at, shown].map(|at| object.operation(at).index);
