@@ -289,6 +289,6 @@ pub(crate) fn clients_of(test: Option<&TestFile>) -> Clients {
         deliberate: pacing.map(|pacing| pacing.deliberate_clients.clone()).unwrap_or_default(),
         noisy_prefix: test.neighbours.as_ref().map(|tables| tables.noisy_prefix.clone()),
         end_ns: PhaseKind::Main.find(&test.timings).map(|phase| phase.end_ns),
-        final_reads_ns: PhaseKind::FinalReads.find(&test.timings).map(|phase| phase.start_ns),
+        final_reads_ns: PhaseKind::final_reads_ns(&test.timings),
     }
 }

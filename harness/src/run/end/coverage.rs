@@ -69,7 +69,7 @@ impl Ending {
             plan: self.stored_plan(),
             functions: self.load.functions.clone(),
             faults: self.load.faults.clone(),
-            final_reads_ns: PhaseKind::FinalReads.find(timings).map(|phase| phase.start_ns),
+            final_reads_ns: PhaseKind::final_reads_ns(timings),
             reads: self.context.spec.custom_model().map(|model| model.reads),
             is_refusal,
             expected: growler_results::history::expected_rejections::ExpectedRejections::of(
