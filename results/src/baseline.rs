@@ -36,7 +36,7 @@ pub use case_set::{expand_case_pattern, is_pattern};
 pub use changes::{Change, Changes};
 pub use digest::Digest;
 pub(crate) use digest::{TEMPLATE, rerun_note};
-pub use frequency::{Frequency, Occurrences, Tally};
+pub use frequency::{Frequencies, Frequency, Occurrences, Tally};
 pub use gate::Gate;
 pub(crate) use notes::left_undecided;
 pub use record::Record;

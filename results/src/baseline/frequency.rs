@@ -9,10 +9,12 @@
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
+use std::iter::zip;
 
 use growler_checker::Evaluation;
 use growler_checker::finding::{Origin, Severity};
 use growler_checker::history::Outcome;
+use growler_checker::verdict::Report;
 use growler_checker::verdict::stats::Stats;
 use growler_plan::Plan;
 use serde::{Deserialize, Serialize};
@@ -22,7 +24,12 @@ use super::spans::{Span, Spans};
 use crate::history::long::Operations;
 use crate::text::words::{count, counted};
 
-/// How often an anomaly showed in one run.
+/// How often each check found an anomaly, by the check's name. Checks differ in what they can date, so each is compared with itself.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+pub struct Frequencies(BTreeMap<String, Frequency>);
+
+/// How often one check found an anomaly in one run.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(default)]
@@ -51,9 +58,9 @@ pub struct Tally {
     pub largest: u64,
 }
 
-/// When the anomalies of a run showed.
+/// When the anomalies of a run showed, by their name and then by check.
 #[derive(Debug, Clone, Default)]
-pub struct Occurrences(BTreeMap<String, [Part; 2]>);
+pub struct Occurrences(BTreeMap<String, BTreeMap<String, [Part; 2]>>);
 
 /// The findings of one anomaly in one part of a run.
 #[derive(Debug, Clone, Default)]
@@ -84,11 +91,12 @@ impl Occurrences {
         plan: &Plan,
         final_reads_ns: Option<u64>,
     ) -> Self {
-        let origins = origins(evaluation);
-        if origins.is_empty() {
+        let all =
+            Vec::from_iter(evaluation.reports.iter().flat_map(|(check, report)| Series::of(check, report)));
+        if all.is_empty() {
             return Self::default();
         }
-        let mut spans = Spans::new(origins.values().flatten());
+        let mut spans = Spans::new(all.iter().flat_map(|series| &series.origins));
         let load_end_ns = final_reads_ns.unwrap_or(u64::MAX);
         let mut timeline = Timeline::new(fault_periods(plan), |add| {
             operations.each_chunk(&mut |chunk| {
@@ -103,29 +111,31 @@ impl Occurrences {
             });
         });
 
-        let dated = |name: &str, origins: &[Origin]| {
-            Vec::from_iter(origins.iter().filter_map(|origin| spans.of(origin, weight(name, origin))))
-        };
-        let stale = origins.iter().filter(|(name, _)| Severity::of(name) == Severity::Stale);
-        timeline.has_stale_load =
-            stale.flat_map(|(name, origins)| dated(name, origins)).any(|span| span.is_shown_in_load);
+        let dated = Vec::from_iter(all.iter().map(|series| (series, series.spans(&spans))));
+        timeline.has_stale_load = dated.iter().any(|(series, spans)| {
+            Severity::of(series.name) == Severity::Stale && spans.iter().any(|span| span.is_shown_in_load)
+        });
 
-        let parts = |(name, origins): (&str, Vec<Origin>)| {
-            let known: u64 = origins.iter().map(|origin| origin.findings).sum();
-            let scale = count_of(name, evaluation).max(known) as f64 / known as f64;
-            (name.to_owned(), Part::all(&timeline, &dated(name, &origins), scale))
-        };
-        Self(origins.into_iter().map(parts).collect())
+        let mut occurrences = Self::default();
+        for (Series { name, check, scale, .. }, spans) in dated {
+            let by_check = occurrences.0.entry((*name).to_owned()).or_default();
+            by_check.insert((*check).to_owned(), Part::all(&timeline, &spans, *scale));
+        }
+        occurrences
     }
 
     /// What a baseline records of the anomaly `name`. `None` if its findings cite no operations.
-    pub(super) fn frequency(&self, name: &str) -> Option<Frequency> {
-        Some(Frequency::of(self.0.get(name)?.each_ref().map(Part::tally)))
+    pub(super) fn frequencies(&self, name: &str) -> Option<Frequencies> {
+        let of_check = |(check, parts): (&String, &[Part; 2])| {
+            (check.clone(), Frequency::of(parts.each_ref().map(Part::tally)))
+        };
+        Some(Frequencies(self.0.get(name)?.iter().map(of_check).collect()))
     }
 
     /// The rise, if the anomaly `name` has become far more frequent than `recorded`. One that fails the gate is preferred.
-    pub(super) fn rise(&self, name: &str, recorded: &Frequency) -> Option<Rise> {
-        let parts = self.0.get(name)?.iter().zip(recorded.parts()).zip(PARTS);
+    pub(super) fn rise(&self, name: &str, recorded: &Frequencies) -> Option<Rise> {
+        let checks = self.0.get(name)?.iter();
+        let parts = checks.flat_map(|(check, parts)| zip(parts, recorded.of_check(check).parts()).zip(PARTS));
         let rises =
             parts.filter(|((now, before), _)| now.is_far_above(before)).map(|((now, before), when)| Rise {
                 fails: now.is_lasting && now.chance(&before) < CHANCE_MAX,
@@ -221,6 +231,34 @@ impl Tally {
     }
 }
 
+impl Frequencies {
+    /// A check without an entry found nothing among the same operations.
+    fn of_check(&self, check: &str) -> Frequency {
+        let none = |other: &Frequency| {
+            Frequency::of(
+                other.parts().map(|Tally { operations, .. }| Tally { operations, ..Tally::default() }),
+            )
+        };
+        self.0.get(check).copied().or_else(|| self.0.values().next().map(none)).unwrap_or_default()
+    }
+
+    /// Whether it has operations in each part in which a `later` run has findings, so that their rates can be compared.
+    pub(super) fn covers(&self, later: &Self) -> bool {
+        let mut pairs =
+            later.0.iter().flat_map(|(check, now)| zip(self.of_check(check).parts(), now.parts()));
+        pairs.all(|(before, now)| before.operations > 0 || now.findings == 0)
+    }
+
+    /// Keeps the higher of two runs' rates, for each check and part. A gate must accept every run that was recorded.
+    pub(super) fn absorb(&mut self, later: &Self) {
+        for (check, now) in &later.0 {
+            let known = self.0.entry(check.clone()).or_default();
+            *known =
+                Frequency::of(std::array::from_fn(|part| known.parts()[part].or_higher(now.parts()[part])));
+        }
+    }
+}
+
 impl Frequency {
     fn of([without_faults, with_faults]: [Tally; 2]) -> Self {
         Self { without_faults, with_faults }
@@ -229,49 +267,41 @@ impl Frequency {
     fn parts(&self) -> [Tally; 2] {
         [self.without_faults, self.with_faults]
     }
-
-    /// Whether it has operations in each part in which a `later` run has findings, so that their rates can be compared.
-    pub(super) fn covers(&self, later: &Self) -> bool {
-        self.parts().iter().zip(later.parts()).all(|(before, now)| before.operations > 0 || now.findings == 0)
-    }
-
-    /// The higher of two runs' rates, for each part. A gate must accept every run that was recorded.
-    pub(super) fn or_higher(self, other: Self) -> Self {
-        Self::of(std::array::from_fn(|part| self.parts()[part].or_higher(other.parts()[part])))
-    }
 }
 
-/// By name, the origins from the check that has the most findings with one. None is empty.
-fn origins(evaluation: &Evaluation) -> BTreeMap<&str, Vec<Origin>> {
-    let total =
-        |name: &str, origins: &[Origin]| origins.iter().map(|origin| weight(name, origin)).sum::<u64>();
-    let mut most: BTreeMap<&str, Vec<Origin>> = BTreeMap::new();
-    for report in evaluation.reports.values() {
-        let mut found = BTreeMap::from_iter(
+/// The findings of one name from one check.
+struct Series<'e> {
+    name: &'e str,
+    check: &'e str,
+    /// Never empty.
+    origins: Vec<Origin>,
+    /// How many times as many findings the check counted as have an origin.
+    scale: f64,
+}
+
+impl<'e> Series<'e> {
+    fn of(check: &'e str, report: &'e Report) -> impl Iterator<Item = Self> {
+        let mut by_name = BTreeMap::from_iter(
             report.unlisted_origins.iter().map(|(name, origins)| (name, origins.to_vec())),
         );
         for finding in &report.findings {
-            found.entry(finding.name()).or_default().extend(finding.origins());
+            by_name.entry(finding.name()).or_default().extend(finding.origins());
         }
-        found.retain(|name, origins| {
-            total(name, origins) > most.get(name).map_or(0, |most| total(name, most))
-        });
-        most.append(&mut found);
+        by_name.into_iter().filter(|(_, origins)| !origins.is_empty()).map(move |(name, origins)| {
+            let known: u64 = origins.iter().map(|origin| origin.findings).sum();
+            // Some of the counted findings have their origins under a more specific name.
+            let counted = report.stats.count_of_anomaly(name).unwrap_or(0);
+            let counted = counted.saturating_sub(report.unlisted_origins.renamed(name));
+            Self { name, check, origins, scale: counted.max(known) as f64 / known as f64 }
+        })
     }
-    most
-}
 
-/// A loss counts once for each element that its read lacks. A stale read counts once, because what it lacks depends on the load.
-fn weight(name: &str, origin: &Origin) -> u64 {
-    origin.findings * if Severity::of(name) == Severity::Lost { origin.elements } else { 1 }
-}
-
-/// The most findings that one check counted under this name, apart from those that were dated under a more specific one.
-fn count_of(name: &str, evaluation: &Evaluation) -> u64 {
-    let counts = evaluation.reports.values().filter_map(|report| {
-        Some(report.stats.count_of_anomaly(name)?.saturating_sub(report.unlisted_origins.renamed(name)))
-    });
-    counts.max().unwrap_or(0)
+    /// A loss counts once for each element that its read lacks. A stale read counts once, because what it lacks depends on the load.
+    fn spans(&self, spans: &Spans) -> Vec<Span> {
+        let is_loss = Severity::of(self.name) == Severity::Lost;
+        let weight = |origin: &Origin| origin.findings * if is_loss { origin.elements } else { 1 };
+        self.origins.iter().filter_map(|origin| spans.of(origin, weight(origin))).collect()
+    }
 }
 
 #[cfg(test)]
@@ -286,8 +316,11 @@ mod tests {
 
     /// Whether the losses `now` are a large rise from those `before`, and if so, whether it fails the gate.
     fn rise(timeline: &Timeline, before: &[Span], now: &[Span]) -> Option<bool> {
-        let run = |spans| Occurrences([("a".to_owned(), Part::all(timeline, spans, 1.0))].into());
-        run(now).rise("a", &run(before).frequency("a").unwrap()).map(|rise| rise.fails)
+        let run = |spans| {
+            let by_check = [("check".to_owned(), Part::all(timeline, spans, 1.0))].into();
+            Occurrences([("a".to_owned(), by_check)].into())
+        };
+        run(now).rise("a", &run(before).frequencies("a").unwrap()).map(|rise| rise.fails)
     }
 
     fn at(ns: u64, findings: u64) -> Span {

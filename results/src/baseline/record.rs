@@ -20,7 +20,7 @@ use growler_checker::verdict::cases::{CaseFailure, CaseOutcome, CaseStatus};
 use growler_checker::verdict::features::{FeatureStatus, FeatureSupport};
 use serde::{Deserialize, Serialize};
 
-use super::frequency::{Frequency, Occurrences};
+use super::frequency::{Frequencies, Occurrences};
 use super::{case_set, failures};
 
 pub(super) const CHECK_OF_CASES: &str = "api";
@@ -35,7 +35,7 @@ pub struct Record {
     pub anomalies: BTreeSet<String>,
     /// How often each of `anomalies` showed, in the run where it was most frequent. One without an entry is compared by name.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
-    pub frequencies: BTreeMap<String, Frequency>,
+    pub frequencies: BTreeMap<String, Frequencies>,
     /// Whether the server has each optional feature that the workload tried.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub features: BTreeMap<String, bool>,
@@ -99,7 +99,7 @@ impl Record {
     /// The same record, with how often its anomalies showed.
     pub(crate) fn counted(self, occurrences: &Occurrences) -> Self {
         let counted =
-            self.anomalies.iter().filter_map(|name| Some((name.clone(), occurrences.frequency(name)?)));
+            self.anomalies.iter().filter_map(|name| Some((name.clone(), occurrences.frequencies(name)?)));
         Self { frequencies: counted.collect_tree(), ..self }
     }
 
@@ -123,9 +123,8 @@ impl Record {
 
         // The user deletes the name of an anomaly that was fixed.
         self.frequencies.retain(|name, _| self.anomalies.contains(name));
-        for (name, frequency) in &later.frequencies {
-            let known = self.frequencies.entry(name.clone()).or_default();
-            *known = known.or_higher(*frequency);
+        for (name, frequencies) in &later.frequencies {
+            self.frequencies.entry(name.clone()).or_default().absorb(frequencies);
         }
         self.anomalies.extend(later.anomalies.iter().cloned());
         self.features.extend(later.features.clone());

@@ -204,20 +204,41 @@ fn crashes_that_lose_everything_do_not_hide_dropped_writes() {
     }
 }
 
+/// A run of `list-append` under `serializable`, with the check of its final reads. `evaluation` has the other checks.
+fn with_durability(server: LossyServer, evaluation: fn(&History<'_>) -> Evaluation) -> Run {
+    let (events, promise) = (server.history(), "serializable");
+    let history = History::new(&events).unwrap();
+    let phase = FinalPhase { from_ns: LOAD_NS, wait: Duration::ZERO, is_bound: true };
+    let check = Box::new(Durability::of(server.model, promise, phase).unwrap());
+    let mut evaluation = evaluation(&history);
+    evaluation::Plan::of_checks(server.model, promise, vec![check], &history, false)
+        .run(&history, &mut evaluation);
+    dated(evaluation, &history, Some(LOAD_NS), server.faults())
+}
+
 #[test]
 fn a_rise_that_only_final_transactions_reveal_fails() {
-    let server = |drops_every| {
+    let run = |drops_every| {
         let server = LossyServer { crashes: &CRASHES, drops_every, ..LossyServer::new("list-append") };
-        let (events, promise) = (server.history(), "serializable");
-        let history = History::new(&events).unwrap();
-        let phase = FinalPhase { from_ns: LOAD_NS, wait: Duration::ZERO, is_bound: true };
-        let check = Box::new(Durability::of(server.model, promise, phase).unwrap());
-        let checks = evaluation::Plan::of_checks(server.model, promise, vec![check], &history, false);
-        let mut evaluation = checks.begin();
-        checks.run(&history, &mut evaluation);
-        dated(evaluation, &history, Some(LOAD_NS), server.faults())
+        with_durability(server, |_| Evaluation::default())
     };
-    assert_only_the_rise_fails(&server(499), &server(23));
+    assert_only_the_rise_fails(&run(499), &run(23));
+}
+
+/// Final reads show more losses than the load does, but only the load shows that every crash had some.
+#[test]
+fn a_check_with_more_findings_does_not_hide_the_rise_in_another() {
+    const CRASHES: [u64; 14] =
+        [100, 300, 500, 700, 900, 1_100, 1_300, 1_500, 1_700, 1_900, 2_100, 2_300, 2_500, 2_700];
+    let run = |wipes| {
+        let server =
+            LossyServer { crashes: &CRASHES, wipes, key_lifetime: 40, ..LossyServer::new("list-append") };
+        with_durability(server, |history| evaluate(history, &options("list-append", "serializable")).unwrap())
+    };
+    let usual = run(&[]);
+    let [failing, _] = rises(&usual, &run(&CRASHES));
+    assert!(failing.iter().any(|rise| rise.starts_with("lost-write")), "{failing:?}");
+    assert_eq!(rises(&usual, &run(&CRASHES[13..]))[0], [""; 0]);
 }
 
 #[test]
