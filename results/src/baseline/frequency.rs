@@ -56,6 +56,8 @@ pub struct Tally {
     pub incidents: u64,
     /// The most findings of one incident.
     pub largest: u64,
+    /// The number of findings that only final reads showed and whose cause lies in this part, even if they count for a later fault.
+    pub shown_late: u64,
 }
 
 /// When the anomalies of a run showed, by their name and then by check.
@@ -70,6 +72,8 @@ struct Part {
     operations: u64,
     /// The largest first.
     incidents: Vec<Incident>,
+    shown_in_load: u64,
+    shown_late: u64,
     is_lasting: bool,
 }
 
@@ -159,6 +163,11 @@ impl Part {
             let (starts, mut incidents): (Vec<u64>, Vec<Incident>) = incidents[part].iter().unzip();
             incidents.sort_unstable_by_key(|incident| Reverse(incident.findings));
             let load = &timeline.loads[part];
+            let shown = |in_load: bool| {
+                let end_ns = |span: &Span| if in_load { span.to_ns } else { span.from_ns };
+                let own = spans.iter().filter(|span| timeline.part_of(span.from_ns, end_ns(span)) == part);
+                own.filter(|span| span.is_shown_in_load == in_load).map(|span| span.findings).sum()
+            };
             let before = |quarter: usize| {
                 starts.get(starts.len() * quarter / 4).map_or(0.0, |start| load.share_before(*start))
             };
@@ -167,6 +176,8 @@ impl Part {
                     .round() as u64,
                 operations: load.operations,
                 incidents,
+                shown_in_load: shown(true),
+                shown_late: shown(false),
                 // The findings without an origin may have continued for as long again, in proportion.
                 is_lasting: (before(3) - before(1)) * scale >= 0.25,
             }
@@ -179,13 +190,19 @@ impl Part {
             operations: self.operations,
             incidents: self.incidents.len() as u64,
             largest: self.incidents.first().map_or(0, |incident| incident.findings),
+            shown_late: self.shown_late,
         }
     }
 
     fn is_far_above(&self, before: &Tally) -> bool {
         // At least one, so that no rate is infinitely above that of a baseline without findings.
-        let usual = before.findings.max(1) as f64 / before.operations as f64;
-        self.tally().rate() >= FACTOR * usual
+        let exceeds = |now: u64, recorded: u64| {
+            now as f64 / self.operations.max(1) as f64
+                >= FACTOR * recorded.max(1) as f64 / before.operations as f64
+        };
+        // Whether a fault is blamed for what only final reads show depends on the schedule, so all of those may have counted here.
+        exceeds(self.findings, before.findings.max(before.shown_late))
+            || exceeds(self.shown_in_load, before.findings)
     }
 
     /// The probability that an unchanged system has so many incidents or, if that is lower, such large ones.
@@ -225,9 +242,11 @@ impl Tally {
         self.findings as f64 / self.operations.max(1) as f64
     }
 
-    /// The one with the higher rate, or else with more operations.
+    /// The one with the higher rate, or else with more operations. It gets the larger `shown_late` of the two.
     fn or_higher(self, other: Self) -> Self {
-        if (other.rate(), other.operations) > (self.rate(), self.operations) { other } else { self }
+        let higher =
+            if (other.rate(), other.operations) > (self.rate(), self.operations) { other } else { self };
+        Self { shown_late: self.shown_late.max(other.shown_late), ..higher }
     }
 }
 
@@ -251,11 +270,11 @@ impl Frequencies {
 
     /// Keeps the higher of two runs' rates, for each check and part. A gate must accept every run that was recorded.
     pub(super) fn absorb(&mut self, later: &Self) {
-        for (check, now) in &later.0 {
-            let known = self.0.entry(check.clone()).or_default();
-            *known =
-                Frequency::of(std::array::from_fn(|part| known.parts()[part].or_higher(now.parts()[part])));
-        }
+        let higher = |check: &String| {
+            let [known, now] = [&*self, later].map(|run| run.of_check(check).parts());
+            (check.clone(), Frequency::of(std::array::from_fn(|part| known[part].or_higher(now[part]))))
+        };
+        self.0 = self.0.keys().chain(later.0.keys()).map(higher).collect();
     }
 }
 
@@ -412,6 +431,31 @@ mod tests {
             ),
         ] {
             assert_eq!(rise(&timeline(&crashes, &partitions), &before, &now), Some(fails), "{what}");
+        }
+    }
+
+    #[test]
+    fn steady_losses_do_not_rise_because_the_last_fault_ends_earlier() {
+        let steady = |count| [spread(count, 0..30, |_| 31 * SECOND), vec![at(3 * SECOND, 1)]].concat();
+        let recorded = Part::all(&timeline(&[29], &[]), &steady(300), 1.0)[0].tally();
+        assert_eq!(recorded.findings, 1);
+        for (count, is_rise) in [(300, false), (6_000, true)] {
+            assert_eq!(
+                Part::all(&timeline(&[26], &[]), &steady(count), 1.0)[0].is_far_above(&recorded),
+                is_rise
+            );
+        }
+    }
+
+    #[test]
+    fn a_check_keeps_the_operations_of_a_run_in_which_it_found_nothing() {
+        let run = |check: &str, operations| {
+            let with_faults = Tally { operations, ..Tally::default() };
+            Frequencies([(check.to_owned(), Frequency { with_faults, ..Frequency::default() })].into())
+        };
+        for [mut first, second] in [[run("a", 500), run("b", 0)], [run("b", 0), run("a", 500)]] {
+            first.absorb(&second);
+            assert_eq!(first.of_check("b").with_faults.operations, 500);
         }
     }
 

@@ -80,7 +80,7 @@ impl Timeline {
     pub(super) fn new(faults: Vec<Period>, load: impl FnOnce(&mut dyn FnMut(u64))) -> Self {
         let mut timeline = Self { faults, loads: Default::default(), has_stale_load: false };
         load(&mut |start_ns| {
-            let load = &mut timeline.loads[usize::from(timeline.fault_at(start_ns).is_some())];
+            let load = &mut timeline.loads[timeline.part_of(start_ns, start_ns)];
             load.samples.extend(load.operations.is_multiple_of(SAMPLE_EVERY).then_some(start_ns));
             load.operations += 1;
         });
@@ -136,7 +136,7 @@ impl Timeline {
     /// Whether the causes are far rarer after some fault than before it, and chance cannot explain that.
     fn stop_with_a_fault(&self, spans: &[Span]) -> bool {
         let slots = Vec::from_iter(BTreeSet::from_iter(spans.iter().map(|span| span.from_ns / SLOT_NS)));
-        // The last span may be a sample, which stands for later findings.
+        // The last span may be a sample that stands for later findings. One loss of many elements looks the same.
         let last =
             spans.iter().max_by_key(|span| span.from_ns).map_or(0, |span| span.findings.saturating_sub(1));
         let undated = last as f64 / spans.iter().map(|span| span.findings).sum::<u64>().max(1) as f64;
@@ -163,8 +163,9 @@ impl Timeline {
         first..self.faults.partition_point(|fault| fault.start <= to_ns)
     }
 
-    fn fault_at(&self, ns: u64) -> Option<usize> {
-        self.faults_in(ns, ns).next()
+    /// The position in `loads` for this time: 1 if it overlaps the period of a fault.
+    pub(super) fn part_of(&self, from_ns: u64, to_ns: u64) -> usize {
+        usize::from(!self.faults_in(from_ns, to_ns).is_empty())
     }
 }
 
