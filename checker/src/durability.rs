@@ -70,6 +70,8 @@ struct Subject<'o, 'h> {
     operations: Vec<&'o Operation<'h>>,
     /// Each node's last final read.
     reads: Vec<&'o Operation<'h>>,
+    /// For a list, the reads that succeeded before the final ones, in order of invocation.
+    earlier_reads: Vec<&'o Operation<'h>>,
 }
 
 struct Gap<'o, 'h> {
@@ -109,12 +111,19 @@ impl Durability {
 
     /// The objects that have final reads, in order of their first operations.
     fn subjects<'o, 'h>(&self, operations: &'o [Operation<'h>]) -> Vec<Subject<'o, 'h>> {
-        let mut objects: FxHashMap<Object<'h>, Vec<&Operation<'h>>> = FxHashMap::default();
+        let mut objects: FxHashMap<Object<'h>, [Vec<&Operation<'h>>; 2]> = FxHashMap::default();
         let needs_reads = matches!(self.kind, Kind::Registers { in_sessions: true });
         for operation in operations.iter().filter(|operation| operation.outcome() != Outcome::Fail) {
             let is_read_needed = needs_reads || operation.start_ns() >= self.phase.from_ns;
             each_access(self.state, operation, |object, is_write| {
-                let accesses = objects.entry(object).or_default();
+                let [accesses, earlier_reads] = objects.entry(object).or_default();
+                if !is_write
+                    && !is_read_needed
+                    && matches!(self.kind, Kind::Lists)
+                    && operation.outcome() == Outcome::Ok
+                {
+                    earlier_reads.push(operation);
+                }
                 if (is_write || is_read_needed)
                     && accesses.last().is_none_or(|last| last.call != operation.call)
                 {
@@ -124,10 +133,15 @@ impl Durability {
         }
 
         let mut subjects = Vec::new();
-        for ((_, part), operations) in objects {
+        for ((_, part), [operations, earlier_reads]) in objects {
             let finals = operations.iter().copied().filter(|operation| self.is_final_read(operation));
             let reads = last_of_each_reader(finals.collect());
-            subjects.extend((!reads.is_empty()).then_some(Subject { part, operations, reads }));
+            subjects.extend((!reads.is_empty()).then_some(Subject {
+                part,
+                operations,
+                reads,
+                earlier_reads,
+            }));
         }
         subjects
             .index_sort_by_key(|subject| (subject.operations[0].call, subject.part.as_ref().map(key_name)));
@@ -155,7 +169,7 @@ impl Durability {
         Ok(if gap.shown_by.is_some() { DIVERGED } else { LOST_WRITE })
     }
 
-    fn finding(&self, name: &str, gap: Gap<'_, '_>) -> Finding {
+    fn finding(&self, name: &str, subject: &Subject<'_, '_>, gap: Gap<'_, '_>) -> Finding {
         let Gap { read, lack, shown_by, is_bypassed } = gap;
         let writes = match &lack {
             Lack::Write { write, later_write, .. } => vec![Some(*write), *later_write],
@@ -166,6 +180,7 @@ impl Durability {
 
         let facts = ObjectFacts::NotDurable {
             read: read.into(),
+            first_miss: lists::first_miss(subject, &lack).map(Op::from),
             lack,
             shown_by: shown_by.map(Op::from),
             is_bypassed,
@@ -193,7 +208,7 @@ impl Check for Durability {
             };
             let Some(gap) = gap else { continue };
             match self.decide(&gap, &quiet) {
-                Ok(name) => findings.add_with(name, || self.finding(name, gap)),
+                Ok(name) => findings.add_with(name, || self.finding(name, &subject, gap)),
                 Err(why) => findings.undecided(subject.doubt(gap.read, &why)),
             }
         }

@@ -56,6 +56,18 @@ pub(super) fn gap<'o, 'h>(list: &Subject<'o, 'h>) -> Option<Gap<'o, 'h>> {
     first
 }
 
+/// The first of the earlier reads from which on the list lacks the element. `None` if only final reads lack it.
+pub(super) fn first_miss<'o, 'h>(list: &Subject<'o, 'h>, lack: &Lack) -> Option<&'o Operation<'h>> {
+    let Lack::Write { write, value, .. } = lack else { return None };
+    let append = list.operations.iter().find(|operation| write.index() == Some(operation.index))?;
+    let lacks = |read: &&&Operation<'h>| {
+        // A tail does not show what the list lacks.
+        let shown = list.shown(read);
+        precedes(append, read) && !shown.is_object() && !elements(shown).contains(value)
+    };
+    list.earlier_reads.iter().rev().take_while(lacks).last().copied()
+}
+
 /// The gap of a list whose reads return only its length and its tail.
 fn short_tail<'o, 'h>(list: &Subject<'o, 'h>, appends: &[Append<'o, 'h>]) -> Option<Gap<'o, 'h>> {
     let length = |read: &Operation<'h>| {

@@ -1,6 +1,7 @@
 //! Which operations tell when a finding arose. A baseline needs that to count independent incidents.
 
 use super::facts::eventual::EventualFacts;
+use super::facts::object::{Lack, ObjectFacts};
 use super::{Facts, Finding, Op};
 use crate::anomaly::Dropped;
 use crate::history::key_groups::hash_of;
@@ -38,10 +39,15 @@ impl Finding {
 
     pub(crate) fn origin(&self) -> Option<Origin> {
         let wrong = match self.facts {
-            Facts::Eventual(EventualFacts::LostElement { first_miss: Some(read), .. }) => read.index(),
+            Facts::Eventual(EventualFacts::LostElement { first_miss: Some(read), .. })
+            | Facts::Object(ObjectFacts::NotDurable { first_miss: Some(read), .. }) => read.index(),
             _ => self.details.wrong.or(self.anomaly.ops.last().copied()),
         };
-        let cause = self.cause.and_then(Op::index).or(wrong)?;
+        let missed = match self.facts {
+            Facts::Object(ObjectFacts::NotDurable { lack: Lack::Write { write, .. }, .. }) => Some(write),
+            _ => None,
+        };
+        let cause = self.cause.or(missed).and_then(Op::index).or(wrong)?;
         let key = hash_of(self.anomaly.key.as_ref());
         Some(Origin {
             earliest: self.anomaly.ops.first().copied().unwrap_or(cause),

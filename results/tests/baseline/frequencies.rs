@@ -219,26 +219,51 @@ fn with_durability(server: LossyServer, evaluation: fn(&History<'_>) -> Evaluati
 #[test]
 fn a_rise_that_only_final_transactions_reveal_fails() {
     let run = |drops_every| {
-        let server = LossyServer { crashes: &CRASHES, drops_every, ..LossyServer::new("list-append") };
+        // Each key is replaced before the load reads it.
+        let server = LossyServer {
+            crashes: &CRASHES,
+            drops_every,
+            key_lifetime: 4,
+            ..LossyServer::new("list-append")
+        };
         with_durability(server, |_| Evaluation::default())
     };
     assert_only_the_rise_fails(&run(499), &run(23));
 }
 
-/// Final reads show more losses than the load does, but only the load shows that every crash had some.
+const MANY_CRASHES: [u64; 14] =
+    [100, 300, 500, 700, 900, 1_100, 1_300, 1_500, 1_700, 1_900, 2_100, 2_300, 2_500, 2_700];
+
 #[test]
-fn a_check_with_more_findings_does_not_hide_the_rise_in_another() {
-    const CRASHES: [u64; 14] =
-        [100, 300, 500, 700, 900, 1_100, 1_300, 1_500, 1_700, 1_900, 2_100, 2_300, 2_500, 2_700];
+fn reads_of_the_load_tell_which_crash_lost_an_append() {
     let run = |wipes| {
-        let server =
-            LossyServer { crashes: &CRASHES, wipes, key_lifetime: 40, ..LossyServer::new("list-append") };
+        let server = LossyServer {
+            crashes: &MANY_CRASHES,
+            wipes,
+            key_lifetime: 40,
+            ..LossyServer::new("list-append")
+        };
+        with_durability(server, |_| Evaluation::default())
+    };
+    assert_only_the_rise_fails(&run(&[]), &run(&MANY_CRASHES));
+    assert_eq!(rises(&run(&[]), &run(&MANY_CRASHES[13..])).map(|rises| rises.len()), [0, 1]);
+}
+
+#[test]
+fn every_crash_that_empties_lists_counts_beside_the_isolation_check() {
+    let run = |wipes| {
+        let server = LossyServer {
+            crashes: &MANY_CRASHES,
+            wipes,
+            key_lifetime: 40,
+            ..LossyServer::new("list-append")
+        };
         with_durability(server, |history| evaluate(history, &options("list-append", "serializable")).unwrap())
     };
     let usual = run(&[]);
-    let [failing, _] = rises(&usual, &run(&CRASHES));
+    let [failing, _] = rises(&usual, &run(&MANY_CRASHES));
     assert!(failing.iter().any(|rise| rise.starts_with("lost-write")), "{failing:?}");
-    assert_eq!(rises(&usual, &run(&CRASHES[13..]))[0], [""; 0]);
+    assert_eq!(rises(&usual, &run(&MANY_CRASHES[13..]))[0], [""; 0]);
 }
 
 #[test]

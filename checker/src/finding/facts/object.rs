@@ -89,7 +89,16 @@ facts! {
         MissedUnderFault { missed: Op, read: Op, loss: String },
         /// A node's last final read, `waited_ns` after they began, lacks something that the final read `shown_by` has. If
         /// `is_bypassed`, lag cannot explain that.
-        NotDurable { read: Op, lack: Lack, shown_by: Option<Op>, is_bypassed: bool, waited_ns: u64 },
+        NotDurable {
+            read: Op,
+            /// The first read of the load that lacked the write for good.
+            #[serde(skip_serializing_if = "Option::is_none")]
+            first_miss: Option<Op>,
+            lack: Lack,
+            shown_by: Option<Op>,
+            is_bypassed: bool,
+            waited_ns: u64,
+        },
     }
 
     /// What a final read lacks. `part` is the list, register or account, unless the key names it.
@@ -224,7 +233,7 @@ impl ObjectFacts {
         if let Self::MissedUnderFault { missed, read, .. } = *self {
             return about_fault(text, missed, read);
         }
-        if let Self::NotDurable { read, lack, shown_by, is_bypassed, waited_ns } = self {
+        if let Self::NotDurable { read, lack, shown_by, is_bypassed, waited_ns, .. } = self {
             return durability::explain(text, *read, lack, *shown_by, *is_bypassed, *waited_ns);
         }
         let sentence = self.about_write(text).or_else(|| self.about_counter(text));
