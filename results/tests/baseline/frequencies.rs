@@ -240,7 +240,7 @@ fn reads_of_the_load_tell_which_crash_lost_an_append() {
         let server = LossyServer {
             crashes: &MANY_CRASHES,
             wipes,
-            key_lifetime: 40,
+            key_lifetime: 24,
             ..LossyServer::new("list-append")
         };
         with_durability(server, |_| Evaluation::default())
