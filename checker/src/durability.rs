@@ -178,15 +178,24 @@ impl Durability {
         let mut proof: Vec<u64> = writes.into_iter().flatten().filter_map(Op::index).collect();
         proof.extend(shown_by.into_iter().chain([read]).map(|read| read.index));
 
+        let mut losses =
+            if matches!(self.kind, Kind::Lists) { lists::losses(subject, read) } else { Vec::new() };
         let facts = ObjectFacts::NotDurable {
             read: read.into(),
-            first_miss: lists::first_miss(subject, &lack).map(Op::from),
+            first_miss: losses
+                .first()
+                .map(|loss| loss.shown)
+                .filter(|shown| *shown != read.index)
+                .map(Op::Index),
             lack,
             shown_by: shown_by.map(Op::from),
             is_bypassed,
             waited_ns: read.start_ns() - self.phase.from_ns,
         };
-        Finding::new(name, read.key(), proof, facts)
+        // The finding itself counts for the first element.
+        losses.first_mut().into_iter().for_each(|first| first.elements -= 1);
+        losses.retain(|loss| loss.elements > 0);
+        Finding { recurrences: losses, ..Finding::new(name, read.key(), proof, facts) }
     }
 }
 
@@ -242,9 +251,9 @@ impl<'h> Subject<'_, 'h> {
         steps
     }
 
-    /// What one of `reads` returned for this object.
+    /// What a read returned for this object.
     fn shown(&self, read: &Operation<'h>) -> &'h Value {
-        self.steps(read).first().map_or(&Value::Null, |(_, value)| value)
+        self.steps(read).iter().find(|(is_write, _)| !is_write).map_or(&Value::Null, |(_, value)| value)
     }
 
     /// Why the check is undecided, although `read` has a gap.

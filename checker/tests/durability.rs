@@ -139,6 +139,30 @@ fn an_abbreviated_list_must_be_long_enough() {
 }
 
 #[test]
+fn each_lost_append_shows_at_the_read_from_which_on_its_list_is_too_short() {
+    let whole: fn(&[u64]) -> Value = |list| json!(list);
+    let abbreviated: fn(&[u64]) -> Value =
+        |list| json!({"length": list.len(), "last": &list[list.len().min(1)..]});
+    for shown in [whole, abbreviated] {
+        // Each second has an append and a read. The second read lags, and 3, 4 and 6 are lost.
+        let lists: [&[u64]; 6] = [&[1], &[1], &[1, 2, 3], &[1, 2], &[1, 2, 5], &[1, 2, 5, 6]];
+        let story = lists.iter().zip(1..).fold(Story::default(), |story, (list, nth)| {
+            story.ok(nth, "n1", "txn", &append(nth)).ok(nth, "n1", "txn", &read_of(&shown(list)))
+        });
+        let events = story.ok(DEADLINE, "n1", "txn", &read_of(&shown(&[1, 2, 5]))).events();
+
+        let phase = FinalPhase { from_ns: FINAL * SECOND, wait: Duration::ZERO, is_bound: true };
+        let check = Durability::of("list-append", "serializable", phase).unwrap();
+        let report = check.report(&events, &Budget::default());
+        let origins = report.findings.iter().flat_map(|finding| finding.origins());
+        let seconds = origins.flat_map(|origin| {
+            std::iter::repeat_n(events[origin.shown as usize].time / SECOND, origin.elements as usize)
+        });
+        assert_eq!(Vec::from_iter(seconds), [4, 4, DEADLINE]);
+    }
+}
+
+#[test]
 fn a_register_may_end_with_any_write_that_nothing_had_to_follow() {
     let write = |story: Story, node, value: Value| story.ok(1, node, "write", &value);
     let first = || write(Story::default(), "n1", json!(1));

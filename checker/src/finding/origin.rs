@@ -34,7 +34,8 @@ impl Origin {
 impl Finding {
     /// The origins of this finding and of those that it stands for. Empty if it cites no operation.
     pub fn origins(&self) -> impl Iterator<Item = Origin> {
-        self.origin().into_iter().chain(self.recurrences.iter().copied())
+        let in_each = |later: &Origin| Origin { findings: later.findings * (1 + self.stands_for), ..*later };
+        self.origin().into_iter().chain(self.recurrences.iter().map(in_each))
     }
 
     pub(crate) fn origin(&self) -> Option<Origin> {

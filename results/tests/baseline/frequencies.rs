@@ -250,6 +250,20 @@ fn reads_of_the_load_tell_which_crash_lost_an_append() {
 }
 
 #[test]
+fn each_lost_append_counts_however_long_its_list_lasts() {
+    for key_lifetime in [24, 200, u64::MAX] {
+        let usual = LossyServer { crashes: &MANY_CRASHES, key_lifetime, ..LossyServer::new("list-append") };
+        let run = |server| with_durability(server, |_| Evaluation::default());
+        for worse in [LossyServer { wipes: &MANY_CRASHES, ..usual }, LossyServer { drops_every: 3, ..usual }]
+        {
+            assert_only_the_rise_fails(&run(usual), &run(worse));
+        }
+        let one_wipe = run(LossyServer { wipes: &MANY_CRASHES[13..], ..usual });
+        assert_eq!(rises(&run(usual), &one_wipe).map(|rises| rises.len()), [0, 1], "{key_lifetime}");
+    }
+}
+
+#[test]
 fn every_crash_that_empties_lists_counts_beside_the_isolation_check() {
     let run = |wipes| {
         let server = LossyServer {

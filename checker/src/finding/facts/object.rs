@@ -91,7 +91,7 @@ facts! {
         /// `is_bypassed`, lag cannot explain that.
         NotDurable {
             read: Op,
-            /// The first read of the load that lacked the write for good.
+            /// For a list, the first read of the load from which on it is too short.
             #[serde(skip_serializing_if = "Option::is_none")]
             first_miss: Option<Op>,
             lack: Lack,
