@@ -30,6 +30,7 @@ mod notes;
 mod record;
 mod revision;
 mod spans;
+mod timeline;
 
 pub(crate) use case_set::check_patterns;
 pub use case_set::{expand_case_pattern, is_pattern};

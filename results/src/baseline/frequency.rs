@@ -19,8 +19,9 @@ use growler_checker::verdict::stats::Stats;
 use growler_plan::Plan;
 use serde::{Deserialize, Serialize};
 
-use super::incidents::{CHANCE_MAX, FACTOR, Incident, Timeline, chance, fault_periods};
+use super::incidents::{CHANCE_MAX, FACTOR, Incident, chance, incidents};
 use super::spans::{Span, Spans};
+use super::timeline::{Timeline, fault_periods};
 use crate::history::long::Operations;
 use crate::text::words::{count, counted};
 
@@ -158,7 +159,7 @@ impl Occurrences {
 impl Part {
     /// The parts of an anomaly that has `scale` times as many findings as those with `spans`.
     fn all(timeline: &Timeline, spans: &[Span], scale: f64) -> [Self; 2] {
-        let incidents = timeline.incidents(spans);
+        let incidents = incidents(timeline, spans);
         std::array::from_fn(|part| {
             let (starts, mut incidents): (Vec<u64>, Vec<Incident>) = incidents[part].iter().unzip();
             incidents.sort_unstable_by_key(|incident| Reverse(incident.findings));
@@ -328,7 +329,8 @@ mod tests {
     use rand::rngs::ChaCha8Rng;
     use rand::{RngExt, SeedableRng};
 
-    use super::super::incidents::tests::{SECOND, spread, timeline};
+    use super::super::incidents::tests::spread;
+    use super::super::timeline::tests::{SECOND, timeline};
     use super::*;
 
     const MANY_FAULTS: [u64; 10] = [2, 5, 8, 11, 14, 17, 20, 23, 26, 29];
