@@ -139,13 +139,13 @@ fn an_abbreviated_list_must_be_long_enough() {
 }
 
 #[test]
-fn each_lost_append_shows_at_the_read_from_which_on_its_list_is_too_short() {
+fn each_lost_append_shows_at_the_first_read_that_ends_with_a_later_one() {
     let whole: fn(&[u64]) -> Value = |list| json!(list);
     let abbreviated: fn(&[u64]) -> Value =
         |list| json!({"length": list.len(), "last": &list[list.len().min(1)..]});
     for shown in [whole, abbreviated] {
-        // Each second has an append and a read. The second read lags, and 3, 4 and 6 are lost.
-        let lists: [&[u64]; 6] = [&[1], &[1], &[1, 2, 3], &[1, 2], &[1, 2, 5], &[1, 2, 5, 6]];
+        // Each second has an append and a read. The second read lags, and 3, 4 and 6 are lost. The last read might only lag too.
+        let lists: [&[u64]; 6] = [&[1], &[1], &[1, 2, 3], &[1, 2], &[1, 2, 5], &[1, 2, 5]];
         let story = lists.iter().zip(1..).fold(Story::default(), |story, (list, nth)| {
             story.ok(nth, "n1", "txn", &append(nth)).ok(nth, "n1", "txn", &read_of(&shown(list)))
         });
@@ -158,7 +158,7 @@ fn each_lost_append_shows_at_the_read_from_which_on_its_list_is_too_short() {
         let seconds = origins.flat_map(|origin| {
             std::iter::repeat_n(events[origin.shown as usize].time / SECOND, origin.elements as usize)
         });
-        assert_eq!(Vec::from_iter(seconds), [4, 4, DEADLINE]);
+        assert_eq!(Vec::from_iter(seconds), [5, 5, DEADLINE]);
     }
 }
 

@@ -29,6 +29,7 @@ mod marking;
 mod notes;
 mod record;
 mod revision;
+mod series;
 mod spans;
 mod timeline;
 

@@ -54,7 +54,7 @@ pub(super) fn gap<'o, 'h>(list: &Subject<'o, 'h>) -> Option<Gap<'o, 'h>> {
 
 /// The gap of a list whose reads return only its length and its tail.
 fn short_tail<'o, 'h>(list: &Subject<'o, 'h>, appends: &[Append<'o, 'h>]) -> Option<Gap<'o, 'h>> {
-    let length = |read: &Operation<'h>| length(list, read);
+    let length = |read: &Operation<'h>| length(list.shown(read));
     list.reads.iter().find_map(|&read| {
         let least = appends.iter().filter(|(append, _)| precedes(append, read)).count() as u64;
         let lack = Lack::Amount {
@@ -68,39 +68,37 @@ fn short_tail<'o, 'h>(list: &Subject<'o, 'h>, appends: &[Append<'o, 'h>]) -> Opt
     })
 }
 
-/// When the list came to lack the elements that the `final_read` lacks, in order. Only lengths are used, since a read may omit elements.
+/// When the list came to lack the elements that the `final_read` lacks, in order.
 ///
-/// A read is *short* by the acknowledged appends that began before it ended, less its length. Lag and concurrent appends make it
-/// short only for a while, so a loss shows at the read from which on all are shorter.
-pub(super) fn losses<'o, 'h>(list: &Subject<'o, 'h>, final_read: &'o Operation<'h>) -> Vec<Origin> {
-    let mut appends = appends(list);
-    appends.retain(|(append, _)| append.outcome() == Outcome::Ok);
-    let (Some((first, _)), Some((last, _))) = (appends.first(), appends.last()) else { return Vec::new() };
-    let short = |read: &Operation<'h>| {
-        let begun = appends.partition_point(|(append, _)| Some(append.call) < read.ret) as u64;
-        begun.saturating_sub(length(list, read))
-    };
-    let origin = |cause: &Operation<'h>, shown: &Operation<'h>, elements| Origin {
-        elements,
-        ..Origin::new(hash_of(shown.key()), cause.index, shown.index, &[])
-    };
+/// A read may lag, and may omit all but its last elements. But a list that ends with an element must be long enough for the appends that
+/// preceded that one. So a loss shows at the first read that is shorter than that, or else at the final read.
+pub(super) fn losses<'o, 'h>(list: &Subject<'o, 'h>, final_read: &Operation<'h>) -> Vec<Origin> {
+    let appends = appends(list);
+    let by_element: FxHashMap<_, _> = appends.iter().map(|&(append, element)| (element, append)).collect();
+    let acknowledged = appends.iter().filter(|(append, _)| append.outcome() == Outcome::Ok);
+    let mut ends = Vec::from_iter(acknowledged.filter_map(|(append, _)| append.ret));
+    ends.sort_unstable();
+    let preceding = |later: &Operation<'h>| ends.partition_point(|end| *end < later.call) as u64;
+    let all = preceding(final_read).saturating_sub(length(list.shown(final_read)));
 
-    let (mut losses, mut shown, mut lost) = (Vec::new(), final_read, short(final_read));
-    // Each earlier read was not short of these elements yet. Without one, they may have been lost from the start.
-    let earlier = list.earlier_reads.iter().rev().map(|&read| (read, short(read)));
-    for (before, short) in earlier.chain([(*first, 0)]) {
-        if short < lost {
-            // A final read comes long after the list's last operation, so the last append dates what it shows.
-            let cause = if shown.index == final_read.index { last } else { before };
-            losses.push(origin(cause, shown, lost - short));
-            lost = short;
-        }
-        if lost == 0 {
-            break;
-        }
-        shown = before;
+    // A loss follows the append that the previous read ended with.
+    let (Some(&(mut previous, _)), Some(&(last, _))) = (appends.first(), appends.last()) else {
+        return Vec::new();
+    };
+    let (mut losses, mut lost) = (Vec::new(), 0);
+    let mut note = |cause: &Operation<'h>, read: &Operation<'h>, total: u64| {
+        let origin = Origin::new(hash_of(read.key()), cause.index, read.index, &[]);
+        losses.extend((total > lost).then(|| Origin { elements: total - lost, ..origin }));
+        lost = lost.max(total);
+    };
+    for read in &list.earlier_reads {
+        let shown = list.shown(read);
+        let end = elements(shown.get("last").unwrap_or(shown)).last();
+        let Some(&append) = end.and_then(|element| by_element.get(element)) else { continue };
+        note(previous, read, (preceding(append) + 1).saturating_sub(length(shown)).min(all));
+        previous = append;
     }
-    losses.reverse();
+    note(last, final_read, all);
     losses
 }
 
@@ -116,7 +114,7 @@ fn appends<'o, 'h>(list: &Subject<'o, 'h>) -> Vec<Append<'o, 'h>> {
     appends
 }
 
-fn length<'h>(list: &Subject<'_, 'h>, read: &Operation<'h>) -> u64 {
-    let shown = list.shown(read);
+/// The length of a list that was read, whole or abbreviated.
+fn length(shown: &Value) -> u64 {
     shown["length"].as_u64().unwrap_or(elements(shown).len() as u64)
 }

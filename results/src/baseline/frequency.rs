@@ -12,14 +12,13 @@ use std::collections::BTreeMap;
 use std::iter::zip;
 
 use growler_checker::Evaluation;
-use growler_checker::finding::{Origin, Severity};
+use growler_checker::finding::Severity;
 use growler_checker::history::Outcome;
-use growler_checker::verdict::Report;
-use growler_checker::verdict::stats::Stats;
 use growler_plan::Plan;
 use serde::{Deserialize, Serialize};
 
 use super::incidents::{CHANCE_MAX, FACTOR, Incident, chance, incidents};
+use super::series::Series;
 use super::spans::{Span, Spans};
 use super::timeline::{Timeline, fault_periods};
 use crate::history::long::Operations;
@@ -160,6 +159,7 @@ impl Part {
     /// The parts of an anomaly that has `scale` times as many findings as those with `spans`.
     fn all(timeline: &Timeline, spans: &[Span], scale: f64) -> [Self; 2] {
         let incidents = incidents(timeline, spans);
+        let scaled = |findings: u64| (findings as f64 * scale).round() as u64;
         std::array::from_fn(|part| {
             let (starts, mut incidents): (Vec<u64>, Vec<Incident>) = incidents[part].iter().unzip();
             incidents.sort_unstable_by_key(|incident| Reverse(incident.findings));
@@ -173,12 +173,11 @@ impl Part {
                 starts.get(starts.len() * quarter / 4).map_or(0.0, |start| load.share_before(*start))
             };
             Self {
-                findings: (incidents.iter().map(|incident| incident.findings).sum::<u64>() as f64 * scale)
-                    .round() as u64,
+                findings: scaled(incidents.iter().map(|incident| incident.findings).sum()),
                 operations: load.operations,
                 incidents,
                 shown_in_load: shown(true),
-                shown_late: shown(false),
+                shown_late: scaled(shown(false)),
                 // The findings without an origin may have continued for as long again, in proportion.
                 is_lasting: (before(3) - before(1)) * scale >= 0.25,
             }
@@ -243,11 +242,13 @@ impl Tally {
         self.findings as f64 / self.operations.max(1) as f64
     }
 
-    /// The one with the higher rate, or else with more operations. It gets the larger `shown_late` of the two.
+    /// The one with the higher rate, or else with more operations. It gets the higher rate of `shown_late` too.
     fn or_higher(self, other: Self) -> Self {
         let higher =
             if (other.rate(), other.operations) > (self.rate(), self.operations) { other } else { self };
-        Self { shown_late: self.shown_late.max(other.shown_late), ..higher }
+        let late =
+            |run: Self| run.shown_late as f64 * higher.operations as f64 / run.operations.max(1) as f64;
+        Self { shown_late: late(self).max(late(other)).ceil() as u64, ..higher }
     }
 }
 
@@ -286,41 +287,6 @@ impl Frequency {
 
     fn parts(&self) -> [Tally; 2] {
         [self.without_faults, self.with_faults]
-    }
-}
-
-/// The findings of one name from one check.
-struct Series<'e> {
-    name: &'e str,
-    check: &'e str,
-    /// Never empty.
-    origins: Vec<Origin>,
-    /// How many times as many findings the check counted as have an origin.
-    scale: f64,
-}
-
-impl<'e> Series<'e> {
-    fn of(check: &'e str, report: &'e Report) -> impl Iterator<Item = Self> {
-        let mut by_name = BTreeMap::from_iter(
-            report.unlisted_origins.iter().map(|(name, origins)| (name, origins.to_vec())),
-        );
-        for finding in &report.findings {
-            by_name.entry(finding.name()).or_default().extend(finding.origins());
-        }
-        by_name.into_iter().filter(|(_, origins)| !origins.is_empty()).map(move |(name, origins)| {
-            let known: u64 = origins.iter().map(|origin| origin.findings).sum();
-            // Some of the counted findings have their origins under a more specific name.
-            let counted = report.stats.count_of_anomaly(name).unwrap_or(0);
-            let counted = counted.saturating_sub(report.unlisted_origins.renamed(name));
-            Self { name, check, origins, scale: counted.max(known) as f64 / known as f64 }
-        })
-    }
-
-    /// A loss counts once for each element that its read lacks. A stale read counts once, because what it lacks depends on the load.
-    fn spans(&self, spans: &Spans) -> Vec<Span> {
-        let is_loss = Severity::of(self.name) == Severity::Lost;
-        let weight = |origin: &Origin| origin.findings * if is_loss { origin.elements } else { 1 };
-        self.origins.iter().filter_map(|origin| spans.of(origin, weight(origin))).collect()
     }
 }
 
@@ -459,6 +425,13 @@ mod tests {
             first.absorb(&second);
             assert_eq!(first.of_check("b").with_faults.operations, 500);
         }
+    }
+
+    #[test]
+    fn a_longer_run_does_not_raise_the_recorded_rate_of_late_findings() {
+        let run =
+            |findings, operations| Tally { findings, operations, shown_late: findings, ..Tally::default() };
+        assert_eq!(run(200, 120_000).or_higher(run(12, 6_000)), run(12, 6_000));
     }
 
     #[test]

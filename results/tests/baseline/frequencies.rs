@@ -258,8 +258,17 @@ fn each_lost_append_counts_however_long_its_list_lasts() {
         {
             assert_only_the_rise_fails(&run(usual), &run(worse));
         }
-        let one_wipe = run(LossyServer { wipes: &MANY_CRASHES[13..], ..usual });
-        assert_eq!(rises(&run(usual), &one_wipe).map(|rises| rises.len()), [0, 1], "{key_lifetime}");
+    }
+}
+
+#[test]
+fn reads_that_lag_do_not_split_the_losses_of_one_crash() {
+    for (key_lifetime, lag) in [24, 200, u64::MAX].into_iter().flat_map(|life| [(life, 0), (life, 6)]) {
+        let usual =
+            LossyServer { crashes: &MANY_CRASHES, key_lifetime, lag, ..LossyServer::new("list-append") };
+        let [before, now] = [&[][..], &MANY_CRASHES[13..]]
+            .map(|wipes| with_durability(LossyServer { wipes, ..usual }, |_| Evaluation::default()));
+        assert_eq!(rises(&before, &now).map(|rises| rises.len()), [0, 1], "{key_lifetime}, {lag}");
     }
 }
 

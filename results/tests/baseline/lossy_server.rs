@@ -24,11 +24,13 @@ pub(super) struct LossyServer {
     pub drops_every: u64,
     /// After so many operations, fresh keys replace the active ones.
     pub key_lifetime: u64,
+    /// A read of the load misses so many of the latest writes.
+    pub lag: usize,
 }
 
 impl LossyServer {
     pub(super) fn new(model: &'static str) -> Self {
-        Self { model, crashes: &[], wipes: &[], drops_every: u64::MAX, key_lifetime: 200 }
+        Self { model, crashes: &[], wipes: &[], drops_every: u64::MAX, key_lifetime: 200, lag: 0 }
     }
 
     /// Each active key is written, then each is read, and so on. Final reads of all keys follow.
@@ -46,7 +48,7 @@ impl LossyServer {
                 log.extend((!writes.is_multiple_of(self.drops_every)).then_some((key, writes)));
                 history = self.write(history, key, writes);
             } else {
-                history = self.read(history, key, &log);
+                history = self.read(history, key, &log[..log.len().saturating_sub(self.lag)]);
             }
         }
         Self::timed(keys.into_iter().fold(history, |history, key| self.read(history, key, &log)))
