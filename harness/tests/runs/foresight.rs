@@ -132,7 +132,11 @@ fn a_run_that_is_too_small_says_so_first_and_passes_with_the_advised_cap() {
         run(&Vec::from_iter(words.split_whitespace()))
     };
     let small = run_it(test);
-    assert!(code(small.status) == 3 && stderr(&small).starts_with("warning: this run may not"), "{small:?}");
+    assert!(stderr(&small).starts_with("warning: this run may not"), "{small:?}");
+    assert!(stdout(&small).contains("operations were ok, and --min-ok requires 500"), "{small:?}");
+    // The cap refuses the final reads of `set`. That makes the verdict unknown if `set` happened to get enough operations to count.
+    let is_set_undecided = stdout(&small).contains("set: the check convergence could not decide");
+    assert_eq!(code(small.status), if is_set_undecided { 2 } else { 3 }, "{small:?}");
     let enough = run_it(&with(test, &advice(test).1[0]));
     assert!(code(enough.status) == 0 && !stderr(&enough).contains("may not reach"), "{enough:?}");
 }
