@@ -139,26 +139,39 @@ fn an_abbreviated_list_must_be_long_enough() {
 }
 
 #[test]
-fn each_lost_append_shows_at_the_first_read_that_ends_with_a_later_one() {
+fn each_lost_append_shows_at_the_first_read_that_lag_cannot_explain() {
     let whole: fn(&[u64]) -> Value = |list| json!(list);
     let abbreviated: fn(&[u64]) -> Value =
-        |list| json!({"length": list.len(), "last": &list[list.len().min(1)..]});
-    for shown in [whole, abbreviated] {
-        // Each second has an append and a read. The second read lags, and 3, 4 and 6 are lost. The last read might only lag too.
-        let lists: [&[u64]; 6] = [&[1], &[1], &[1, 2, 3], &[1, 2], &[1, 2, 5], &[1, 2, 5]];
-        let story = lists.iter().zip(1..).fold(Story::default(), |story, (list, nth)| {
-            story.ok(nth, "n1", "txn", &append(nth)).ok(nth, "n1", "txn", &read_of(&shown(list)))
-        });
-        let events = story.ok(DEADLINE, "n1", "txn", &read_of(&shown(&[1, 2, 5]))).events();
+        |list| json!({"length": list.len(), "last": &list[list.len().saturating_sub(1)..]});
+
+    // Each second has an append and a read. The last list is that of the final read.
+    type Row<'a> = (&'a str, [&'a [u64]; 4], &'a str, &'a [u64]);
+    let rows: [Row<'_>; 6] = [
+        ("the reads may only lag", [&[1], &[1], &[1], &[]], "n1", &[DEADLINE; 3]),
+        ("a later append shows", [&[1], &[1], &[1, 3], &[1, 3]], "n1", &[3]),
+        ("the list shrinks", [&[1], &[1, 2], &[], &[]], "n1", &[3; 3]),
+        ("another node may lag", [&[1], &[1, 2], &[], &[]], "n2", &[DEADLINE; 3]),
+        ("it shrinks for a while", [&[1], &[], &[1, 2, 3], &[]], "n1", &[DEADLINE; 3]),
+        ("two losses", [&[], &[2], &[2, 3], &[2]], "n1", &[2, DEADLINE]),
+    ];
+    for ((what, lists, third_node, expected), shown) in
+        rows.into_iter().cartesian_product([whole, abbreviated])
+    {
+        let story = (1..).zip(["n1", "n1", third_node]).zip(lists).fold(
+            Story::default(),
+            |story, ((nth, node), list)| {
+                story.ok(nth, "n1", "txn", &append(nth)).ok(nth, node, "txn", &read_of(&shown(list)))
+            },
+        );
+        let events = story.ok(DEADLINE, "n1", "txn", &read_of(&shown(lists[3]))).events();
 
         let phase = FinalPhase { from_ns: FINAL * SECOND, wait: Duration::ZERO, is_bound: true };
         let check = Durability::of("list-append", "serializable", phase).unwrap();
         let report = check.report(&events, &Budget::default());
-        let origins = report.findings.iter().flat_map(|finding| finding.origins());
-        let seconds = origins.flat_map(|origin| {
+        let seconds = report.findings.iter().flat_map(|finding| finding.origins()).flat_map(|origin| {
             std::iter::repeat_n(events[origin.shown as usize].time / SECOND, origin.elements as usize)
         });
-        assert_eq!(Vec::from_iter(seconds), [5, 5, DEADLINE]);
+        assert_eq!(Vec::from_iter(seconds), expected, "{what}");
     }
 }
 

@@ -91,7 +91,7 @@ facts! {
         /// `is_bypassed`, lag cannot explain that.
         NotDurable {
             read: Op,
-            /// For a list, the first read of the load that was too short for the appends before its last element.
+            /// For a list, the first read of the load that shows a loss which lag cannot explain.
             #[serde(skip_serializing_if = "Option::is_none")]
             first_miss: Option<Op>,
             lack: Lack,
