@@ -8,6 +8,7 @@
 //! [`Durability::decide`] tells what each proves.
 
 mod accounts;
+mod list_losses;
 mod lists;
 mod registers;
 
@@ -23,7 +24,7 @@ use crate::convergence::final_reads::{QuietPeriods, SETTLE, last_of_each_reader}
 use crate::finding::facts::object::{Lack, ObjectFacts};
 use crate::finding::wording::{clipped, seconds};
 use crate::finding::{Finding, Op};
-use crate::history::{History, Operation, Outcome, elements, key_name};
+use crate::history::{History, Operation, Outcome, Process, elements, key_name};
 use crate::model::descriptor::FinalState;
 use crate::model::descriptor_of;
 use crate::promise::constrains_final_state;
@@ -169,7 +170,7 @@ impl Durability {
         Ok(if gap.shown_by.is_some() { DIVERGED } else { LOST_WRITE })
     }
 
-    fn finding(&self, name: &str, subject: &Subject<'_, '_>, gap: Gap<'_, '_>) -> Finding {
+    fn finding(&self, name: &str, subject: &Subject<'_, '_>, gap: Gap<'_, '_>, faults_ns: &[u64]) -> Finding {
         let Gap { read, lack, shown_by, is_bypassed } = gap;
         let writes = match &lack {
             Lack::Write { write, later_write, .. } => vec![Some(*write), *later_write],
@@ -178,8 +179,11 @@ impl Durability {
         let mut proof: Vec<u64> = writes.into_iter().flatten().filter_map(Op::index).collect();
         proof.extend(shown_by.into_iter().chain([read]).map(|read| read.index));
 
-        let mut losses =
-            if matches!(self.kind, Kind::Lists) { lists::losses(subject, read) } else { Vec::new() };
+        let mut losses = if matches!(self.kind, Kind::Lists) {
+            list_losses::losses(subject, read, faults_ns)
+        } else {
+            Vec::new()
+        };
         let facts = ObjectFacts::NotDurable {
             read: read.into(),
             first_miss: losses
@@ -207,6 +211,9 @@ impl Check for Durability {
     fn check(&self, history: &History<'_>, _budget: &Budget, _: &Interim<'_>) -> Report {
         let operations = history.operations();
         let quiet = QuietPeriods::new(history.events(), SETTLE);
+        let of_nemesis = history.events().iter().filter(|event| event.process == Process::Nemesis);
+        let mut faults_ns = Vec::from_iter(of_nemesis.map(|event| event.time));
+        faults_ns.sort_unstable();
         let mut findings = Findings::unmerged();
 
         for subject in self.subjects(operations) {
@@ -217,7 +224,7 @@ impl Check for Durability {
             };
             let Some(gap) = gap else { continue };
             match self.decide(&gap, &quiet) {
-                Ok(name) => findings.add_with(name, || self.finding(name, &subject, gap)),
+                Ok(name) => findings.add_with(name, || self.finding(name, &subject, gap, &faults_ns)),
                 Err(why) => findings.undecided(subject.doubt(gap.read, &why)),
             }
         }

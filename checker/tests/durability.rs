@@ -139,31 +139,30 @@ fn an_abbreviated_list_must_be_long_enough() {
 }
 
 #[test]
-fn each_lost_append_shows_at_the_first_read_that_lag_cannot_explain() {
+fn each_lost_append_shows_at_the_first_read_that_does_not_just_lag() {
     let whole: fn(&[u64]) -> Value = |list| json!(list);
     let abbreviated: fn(&[u64]) -> Value =
         |list| json!({"length": list.len(), "last": &list[list.len().saturating_sub(1)..]});
 
-    // Each second has an append and a read. The last list is that of the final read.
+    // Each second has an append and a read, and a fault precedes the third, which may use another node. The last list is the final one.
     type Row<'a> = (&'a str, [&'a [u64]; 4], &'a str, &'a [u64]);
-    let rows: [Row<'_>; 6] = [
+    let rows: [Row<'_>; 8] = [
         ("the reads may only lag", [&[1], &[1], &[1], &[]], "n1", &[DEADLINE; 3]),
         ("a later append shows", [&[1], &[1], &[1, 3], &[1, 3]], "n1", &[3]),
-        ("the list shrinks", [&[1], &[1, 2], &[], &[]], "n1", &[3; 3]),
+        ("another node may get them in any order", [&[1], &[1, 2], &[3], &[]], "n2", &[DEADLINE; 3]),
+        ("the list shrinks in a fault", [&[1], &[1, 2], &[], &[]], "n1", &[3; 3]),
+        ("it shrinks without one", [&[1], &[], &[], &[]], "n1", &[DEADLINE; 3]),
         ("another node may lag", [&[1], &[1, 2], &[], &[]], "n2", &[DEADLINE; 3]),
-        ("it shrinks for a while", [&[1], &[], &[1, 2, 3], &[]], "n1", &[DEADLINE; 3]),
+        ("a later read has all", [&[1], &[2], &[1, 2, 3], &[]], "n1", &[DEADLINE; 3]),
         ("two losses", [&[], &[2], &[2, 3], &[2]], "n1", &[2, DEADLINE]),
     ];
-    for ((what, lists, third_node, expected), shown) in
-        rows.into_iter().cartesian_product([whole, abbreviated])
-    {
-        let story = (1..).zip(["n1", "n1", third_node]).zip(lists).fold(
-            Story::default(),
-            |story, ((nth, node), list)| {
-                story.ok(nth, "n1", "txn", &append(nth)).ok(nth, node, "txn", &read_of(&shown(list)))
-            },
-        );
-        let events = story.ok(DEADLINE, "n1", "txn", &read_of(&shown(lists[3]))).events();
+    for ((what, lists, node, expected), shown) in rows.into_iter().cartesian_product([whole, abbreviated]) {
+        let second = |story: Story, nth: u64, node: &str| {
+            let read = read_of(&shown(lists[nth as usize - 1]));
+            story.ok(nth, node, "txn", &append(nth)).ok(nth, node, "txn", &read)
+        };
+        let story = second(second(Story::default(), 1, "n1"), 2, "n1").fault(3, "kill").fault(3, "start");
+        let events = second(story, 3, node).ok(DEADLINE, "n1", "txn", &read_of(&shown(lists[3]))).events();
 
         let phase = FinalPhase { from_ns: FINAL * SECOND, wait: Duration::ZERO, is_bound: true };
         let check = Durability::of("list-append", "serializable", phase).unwrap();
