@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use growler_checker::durability::{Durability, FinalPhase};
+use growler_checker::finding::Finding;
 use growler_checker::history::{Event, History};
 use growler_checker::verdict::{Budget, Validity};
 use growler_checker::{Options, evaluate};
@@ -167,7 +168,7 @@ fn each_lost_append_shows_at_the_first_read_that_does_not_just_lag() {
         let phase = FinalPhase { from_ns: FINAL * SECOND, wait: Duration::ZERO, is_bound: true };
         let check = Durability::of("list-append", "serializable", phase).unwrap();
         let report = check.report(&events, &Budget::default());
-        let seconds = report.findings.iter().flat_map(|finding| finding.origins()).flat_map(|origin| {
+        let seconds = report.findings.iter().flat_map(Finding::origins).flat_map(|origin| {
             std::iter::repeat_n(events[origin.shown as usize].time / SECOND, origin.elements as usize)
         });
         assert_eq!(Vec::from_iter(seconds), expected, "{what}");
@@ -382,7 +383,7 @@ fn a_read_that_a_fault_may_have_cut_off_proves_no_loss() {
             };
             let evaluation = evaluate(&History::new(&events).unwrap(), &options).unwrap();
 
-            let names: Vec<_> = evaluation.findings().map(growler_checker::finding::Finding::name).collect();
+            let names: Vec<_> = evaluation.findings().map(Finding::name).collect();
             assert_eq!(
                 names.iter().any(|name| *name != "stale-read"),
                 is_lost,

@@ -56,6 +56,8 @@ pub struct Tally {
     pub incidents: u64,
     /// The most findings of one incident.
     pub largest: u64,
+    /// The most that the load showed of one incident, without final reads.
+    pub largest_in_load: u64,
     /// The number of findings that only final reads showed and whose cause lies in this part, even if they count for a later fault.
     pub shown_late: u64,
 }
@@ -70,7 +72,6 @@ struct Part {
     /// Includes its share of the findings that have no origin.
     findings: u64,
     operations: u64,
-    /// The largest first.
     incidents: Vec<Incident>,
     shown_in_load: u64,
     shown_late: u64,
@@ -161,8 +162,7 @@ impl Part {
         let incidents = incidents(timeline, spans);
         let scaled = |findings: u64| (findings as f64 * scale).round() as u64;
         std::array::from_fn(|part| {
-            let (starts, mut incidents): (Vec<u64>, Vec<Incident>) = incidents[part].iter().unzip();
-            incidents.sort_unstable_by_key(|incident| Reverse(incident.findings));
+            let (starts, incidents): (Vec<u64>, Vec<Incident>) = incidents[part].iter().unzip();
             let load = &timeline.loads[part];
             let shown = |in_load: bool| {
                 let end_ns = |span: &Span| if in_load { span.to_ns } else { span.from_ns };
@@ -189,7 +189,8 @@ impl Part {
             findings: self.findings,
             operations: self.operations,
             incidents: self.incidents.len() as u64,
-            largest: self.incidents.first().map_or(0, |incident| incident.findings),
+            largest: self.incidents.iter().map(|incident| incident.findings).max().unwrap_or(0),
+            largest_in_load: self.incidents.iter().map(|incident| incident.in_load).max().unwrap_or(0),
             shown_late: self.shown_late,
         }
     }
@@ -210,31 +211,38 @@ impl Part {
     /// Each incident of the two runs is as likely to be in this one as its share of the operations says, and so is each of the
     /// largest. That alone needs ten large incidents, but a run may have only two crashes. So the sizes count too, of all
     /// incidents or of those with a crash.
+    ///
+    /// One crash may get all that only final reads show, although many destroyed it. So the sizes are also compared without that.
     fn chance(&self, before: &Tally) -> f64 {
         let share = self.operations as f64 / (self.operations as f64 + before.operations as f64);
-        let larger = self.incidents.iter().filter(|incident| incident.findings > before.largest).count();
-
-        let crashes = Vec::from_iter(self.incidents.iter().copied().filter(|incident| incident.has_crash));
-        let of_sizes = chance_of_sizes(&self.incidents, before).min(chance_of_sizes(&crashes, before));
-
-        let of_ranks = chance(larger as u64, 0, share);
-        // Fisher's method gives the probability of so small a product of two probabilities.
-        let product = (of_ranks * of_sizes).max(f64::MIN_POSITIVE);
-        let of_both = product * (1.0 - product.ln());
-        chance(self.incidents.len() as u64, before.incidents, share).min(of_ranks).min(of_both)
+        let by_size = |size: fn(&Incident) -> u64, largest: u64| {
+            let of_kind = |needs_crash: bool| {
+                let incidents = self.incidents.iter().filter(|incident| incident.has_crash || !needs_crash);
+                chance_of_sizes(incidents.map(size).collect(), largest, before.incidents)
+            };
+            let larger = self.incidents.iter().filter(|incident| size(incident) > largest).count();
+            let of_ranks = chance(larger as u64, 0, share);
+            // Fisher's method gives the probability of so small a product of two probabilities.
+            let product = (of_ranks * of_kind(false).min(of_kind(true))).max(f64::MIN_POSITIVE);
+            of_ranks.min(product * (1.0 - product.ln()))
+        };
+        chance(self.incidents.len() as u64, before.incidents, share)
+            .min(by_size(|incident| incident.findings, before.largest))
+            .min(by_size(|incident| incident.in_load, before.largest_in_load))
     }
 }
 
-/// The probability that most of these incidents, and at least two, exceed every recorded one by as much as they do.
+/// The probability that most of these incidents, and at least two, exceed the `largest` of those `recorded` by as much as they do.
 ///
 /// It assumes that two incidents differ `n`-fold with a probability of at most 1/`n`, and pairs each of a majority with a recorded
 /// one. A minority counts for nothing, however large, because it may be a rare accident.
-fn chance_of_sizes(largest_first: &[Incident], before: &Tally) -> f64 {
-    let majority = (largest_first.len() / 2 + 1).max(2);
-    let of_largest = |(least, count): (&Incident, u64)| {
-        (before.largest as f64 / least.findings as f64).powf(before.incidents.min(count) as f64)
+fn chance_of_sizes(mut sizes: Vec<u64>, largest: u64, recorded: u64) -> f64 {
+    sizes.sort_unstable_by_key(|size| Reverse(*size));
+    let majority = (sizes.len() / 2 + 1).max(2);
+    let of_largest = |(least, count): (&u64, u64)| {
+        (largest.max(1) as f64 / *least as f64).powf(recorded.min(count) as f64)
     };
-    largest_first.iter().zip(1..).skip(majority - 1).map(of_largest).fold(1.0, f64::min)
+    sizes.iter().zip(1..).skip(majority - 1).map(of_largest).fold(1.0, f64::min)
 }
 
 impl Tally {
@@ -399,6 +407,18 @@ mod tests {
             ),
         ] {
             assert_eq!(rise(&timeline(&crashes, &partitions), &before, &now), Some(fails), "{what}");
+        }
+    }
+
+    #[test]
+    fn the_load_tells_many_crashes_that_lose_everything_from_one() {
+        let crashes = &MANY_FAULTS[..9];
+        let in_load = |count| Vec::from_iter(crashes.iter().map(|second| at(second * SECOND, count)));
+        let in_the_end = |span: Span| Span { to_ns: 31 * SECOND, is_shown_in_load: false, ..span };
+        let usual = [in_load(2), in_load(12).into_iter().map(in_the_end).collect()].concat();
+        for (shown, fails) in [(2, false), (12, true)] {
+            let wiped = [in_load(shown), spread(2_600, 0..26, |_| 31 * SECOND)].concat();
+            assert_eq!(rise(&timeline(crashes, &[]), &usual, &wiped), Some(fails), "{shown} in each crash");
         }
     }
 

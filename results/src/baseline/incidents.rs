@@ -29,7 +29,16 @@ pub(super) type Incidents = BTreeMap<u64, Incident>;
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct Incident {
     pub(super) findings: u64,
+    /// Those of them that the load showed.
+    pub(super) in_load: u64,
     pub(super) has_crash: bool,
+}
+
+impl Incident {
+    fn add(&mut self, span: &Span) {
+        self.findings += span.findings;
+        self.in_load += if span.is_shown_in_load { span.findings } else { 0 };
+    }
 }
 
 /// The faults that may be blamed for what only final reads show. It follows from where the causes lie, because each kind of loss
@@ -70,25 +79,26 @@ impl Suspects {
 pub(super) fn incidents(timeline: &Timeline, spans: &[Span]) -> [Incidents; 2] {
     let suspects = Suspects::of(timeline, spans);
     let mut incidents: [Incidents; 2] = Default::default();
-    let mut by_suspects: BTreeMap<(usize, usize), u64> = BTreeMap::new();
+    let mut by_suspects: BTreeMap<(usize, usize), Vec<&Span>> = BTreeMap::new();
     for span in spans {
         let Range { start, end } = suspects.among(timeline, span);
-        let findings = match start < end {
-            true => by_suspects.entry((start, end)).or_default(),
-            false => &mut incidents[0].entry(slot(span)).or_default().findings,
-        };
-        *findings += span.findings;
+        match start < end {
+            true => by_suspects.entry((start, end)).or_default().push(span),
+            false => incidents[0].entry(slot(span)).or_default().add(span),
+        }
     }
 
     // Of several faults, blame the one that can explain the most findings, so that one cause is not split.
     let mut explains = vec![0; timeline.faults.len()];
-    for (&(start, end), findings) in &by_suspects {
+    for (&(start, end), spans) in &by_suspects {
+        let findings: u64 = spans.iter().map(|span| span.findings).sum();
         explains[start..end].iter_mut().for_each(|count| *count += findings);
     }
-    for ((start, end), findings) in by_suspects {
+    for ((start, end), spans) in by_suspects {
         let culprit = (start..end).rev().max_by_key(|&fault| explains[fault]).unwrap_or(start);
         let Period { start, has_crash, .. } = timeline.faults[culprit];
-        incidents[1].entry(start).or_insert(Incident { findings: 0, has_crash }).findings += findings;
+        let incident = incidents[1].entry(start).or_insert(Incident { has_crash, ..Incident::default() });
+        spans.into_iter().for_each(|span| incident.add(span));
     }
     incidents
 }
