@@ -1,33 +1,14 @@
-//! How often an anomaly showed, and whether a run shows it so much more often than its baseline that chance cannot explain it.
-//!
-//! Findings cluster, so the evidence is their [incidents](super::incidents). A rise, with faults or without, fails the gate only if it
-//! has all of these:
-//!
-//! - It is large: `FACTOR` times the findings for each operation.
-//! - It is significant: [`Part::chance`] is below `CHANCE_MAX`.
-//! - It lasts: the middle half of its incidents spans a quarter of the load, so that one burst is not enough.
+//! How often an anomaly showed, as a baseline records it.
 
-use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::iter::zip;
 
-use growler_checker::Evaluation;
-use growler_checker::finding::Severity;
-use growler_checker::history::Outcome;
-use growler_plan::Plan;
 use serde::{Deserialize, Serialize};
-
-use super::incidents::{CHANCE_MAX, FACTOR, Incident, chance, incidents};
-use super::series::Series;
-use super::spans::{Span, Spans};
-use super::timeline::{Timeline, fault_periods};
-use crate::history::long::Operations;
-use crate::text::words::{count, counted};
 
 /// How often each check found an anomaly, by the check's name. Checks differ in what they can date, so each is compared with itself.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
-pub struct Frequencies(BTreeMap<String, Frequency>);
+pub struct Frequencies(pub(super) BTreeMap<String, Frequency>);
 
 /// How often one check found an anomaly in one run.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -39,9 +20,6 @@ pub struct Frequency {
     /// Those that a fault may have caused.
     pub with_faults: Tally,
 }
-
-/// How a message describes each part of a [`Frequency`].
-const PARTS: [&str; 2] = ["without faults", "under faults"];
 
 /// The findings in one part of a run.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -62,189 +40,6 @@ pub struct Tally {
     pub shown_late: u64,
 }
 
-/// When the anomalies of a run showed, by their name and then by check.
-#[derive(Debug, Clone, Default)]
-pub struct Occurrences(BTreeMap<String, BTreeMap<String, [Part; 2]>>);
-
-/// The findings of one anomaly in one part of a run.
-#[derive(Debug, Clone, Default)]
-struct Part {
-    /// Includes its share of the findings that have no origin.
-    findings: u64,
-    operations: u64,
-    incidents: Vec<Incident>,
-    shown_in_load: u64,
-    shown_late: u64,
-    is_lasting: bool,
-}
-
-/// A large increase in the frequency of a known anomaly.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Rise {
-    /// Whether chance cannot explain it.
-    pub(super) fails: bool,
-    pub(super) figures: String,
-}
-
-impl Occurrences {
-    /// Finds when the anomalies of `evaluation` showed. It reads the operations only if there are findings. `final_reads_ns`
-    /// is when the final reads began, since not every workload marks them.
-    #[must_use]
-    pub fn of(
-        evaluation: &Evaluation,
-        operations: Operations<'_>,
-        plan: &Plan,
-        final_reads_ns: Option<u64>,
-    ) -> Self {
-        let all =
-            Vec::from_iter(evaluation.reports.iter().flat_map(|(check, report)| Series::of(check, report)));
-        if all.is_empty() {
-            return Self::default();
-        }
-        let mut spans = Spans::new(all.iter().flat_map(|series| &series.origins));
-        let load_end_ns = final_reads_ns.unwrap_or(u64::MAX);
-        let mut timeline = Timeline::new(fault_periods(plan), |add| {
-            operations.each_chunk(&mut |chunk| {
-                for op in chunk {
-                    let is_load =
-                        op.start_ns() < load_end_ns && !op.is_marked_final() && !op.is_provisional();
-                    spans.add(op, is_load);
-                    if op.outcome() == Outcome::Ok && is_load {
-                        add(op.start_ns());
-                    }
-                }
-            });
-        });
-
-        let dated = Vec::from_iter(all.iter().map(|series| (series, series.spans(&spans))));
-        timeline.has_stale_load = dated.iter().any(|(series, spans)| {
-            Severity::of(series.name) == Severity::Stale && spans.iter().any(|span| span.is_shown_in_load)
-        });
-
-        let mut occurrences = Self::default();
-        for (Series { name, check, scale, .. }, spans) in dated {
-            let by_check = occurrences.0.entry((*name).to_owned()).or_default();
-            by_check.insert((*check).to_owned(), Part::all(&timeline, &spans, *scale));
-        }
-        occurrences
-    }
-
-    /// What a baseline records of the anomaly `name`. `None` if its findings cite no operations.
-    pub(super) fn frequencies(&self, name: &str) -> Option<Frequencies> {
-        let of_check = |(check, parts): (&String, &[Part; 2])| {
-            (check.clone(), Frequency::of(parts.each_ref().map(Part::tally)))
-        };
-        Some(Frequencies(self.0.get(name)?.iter().map(of_check).collect()))
-    }
-
-    /// The rise, if the anomaly `name` has become far more frequent than `recorded`. One that fails the gate is preferred.
-    pub(super) fn rise(&self, name: &str, recorded: &Frequencies) -> Option<Rise> {
-        let checks = self.0.get(name)?.iter();
-        let parts = checks.flat_map(|(check, parts)| zip(parts, recorded.of_check(check).parts()).zip(PARTS));
-        let rises =
-            parts.filter(|((now, before), _)| now.is_far_above(before)).map(|((now, before), when)| Rise {
-                fails: now.is_lasting && now.chance(&before) < CHANCE_MAX,
-                figures: format!(
-                    "{} during {} {when}, up from {} during {}",
-                    count(now.findings),
-                    counted(now.operations, "operation"),
-                    count(before.findings),
-                    count(before.operations)
-                ),
-            });
-        rises.min_by_key(|rise| !rise.fails)
-    }
-}
-
-impl Part {
-    /// The parts of an anomaly that has `scale` times as many findings as those with `spans`.
-    fn all(timeline: &Timeline, spans: &[Span], scale: f64) -> [Self; 2] {
-        let incidents = incidents(timeline, spans);
-        let scaled = |findings: u64| (findings as f64 * scale).round() as u64;
-        std::array::from_fn(|part| {
-            let (starts, incidents): (Vec<u64>, Vec<Incident>) = incidents[part].iter().unzip();
-            let load = &timeline.loads[part];
-            let shown = |in_load: bool| {
-                let end_ns = |span: &Span| if in_load { span.to_ns } else { span.from_ns };
-                let own = spans.iter().filter(|span| timeline.part_of(span.from_ns, end_ns(span)) == part);
-                own.filter(|span| span.is_shown_in_load == in_load).map(|span| span.findings).sum()
-            };
-            let before = |quarter: usize| {
-                starts.get(starts.len() * quarter / 4).map_or(0.0, |start| load.share_before(*start))
-            };
-            Self {
-                findings: scaled(incidents.iter().map(|incident| incident.findings).sum()),
-                operations: load.operations,
-                incidents,
-                shown_in_load: shown(true),
-                shown_late: scaled(shown(false)),
-                // The findings without an origin may have continued for as long again, in proportion.
-                is_lasting: (before(3) - before(1)) * scale >= 0.25,
-            }
-        })
-    }
-
-    fn tally(&self) -> Tally {
-        Tally {
-            findings: self.findings,
-            operations: self.operations,
-            incidents: self.incidents.len() as u64,
-            largest: self.incidents.iter().map(|incident| incident.findings).max().unwrap_or(0),
-            largest_in_load: self.incidents.iter().map(|incident| incident.in_load).max().unwrap_or(0),
-            shown_late: self.shown_late,
-        }
-    }
-
-    fn is_far_above(&self, before: &Tally) -> bool {
-        // At least one, so that no rate is infinitely above that of a baseline without findings.
-        let exceeds = |now: u64, recorded: u64| {
-            now as f64 / self.operations.max(1) as f64
-                >= FACTOR * recorded.max(1) as f64 / before.operations as f64
-        };
-        // Whether a fault is blamed for what only final reads show depends on the schedule, so all of those may have counted here.
-        exceeds(self.findings, before.findings.max(before.shown_late))
-            || exceeds(self.shown_in_load, before.findings)
-    }
-
-    /// The probability that an unchanged system has so many incidents or, if that is lower, such large ones.
-    ///
-    /// Each incident of the two runs is as likely to be in this one as its share of the operations says, and so is each of the
-    /// largest. That alone needs ten large incidents, but a run may have only two crashes. So the sizes count too, of all
-    /// incidents or of those with a crash.
-    ///
-    /// One crash may get all that only final reads show, although many destroyed it. So the sizes are also compared without that.
-    fn chance(&self, before: &Tally) -> f64 {
-        let share = self.operations as f64 / (self.operations as f64 + before.operations as f64);
-        let by_size = |size: fn(&Incident) -> u64, largest: u64| {
-            let of_kind = |needs_crash: bool| {
-                let incidents = self.incidents.iter().filter(|incident| incident.has_crash || !needs_crash);
-                chance_of_sizes(incidents.map(size).collect(), largest, before.incidents)
-            };
-            let larger = self.incidents.iter().filter(|incident| size(incident) > largest).count();
-            let of_ranks = chance(larger as u64, 0, share);
-            // Fisher's method gives the probability of so small a product of two probabilities.
-            let product = (of_ranks * of_kind(false).min(of_kind(true))).max(f64::MIN_POSITIVE);
-            of_ranks.min(product * (1.0 - product.ln()))
-        };
-        chance(self.incidents.len() as u64, before.incidents, share)
-            .min(by_size(|incident| incident.findings, before.largest))
-            .min(by_size(|incident| incident.in_load, before.largest_in_load))
-    }
-}
-
-/// The probability that most of these incidents, and at least two, exceed the `largest` of those `recorded` by as much as they do.
-///
-/// It assumes that two incidents differ `n`-fold with a probability of at most 1/`n`, and pairs each of a majority with a recorded
-/// one. A minority counts for nothing, however large, because it may be a rare accident.
-fn chance_of_sizes(mut sizes: Vec<u64>, largest: u64, recorded: u64) -> f64 {
-    sizes.sort_unstable_by_key(|size| Reverse(*size));
-    let majority = (sizes.len() / 2 + 1).max(2);
-    let of_largest = |(least, count): (&u64, u64)| {
-        (largest.max(1) as f64 / *least as f64).powf(recorded.min(count) as f64)
-    };
-    sizes.iter().zip(1..).skip(majority - 1).map(of_largest).fold(1.0, f64::min)
-}
-
 impl Tally {
     fn rate(&self) -> f64 {
         self.findings as f64 / self.operations.max(1) as f64
@@ -262,7 +57,7 @@ impl Tally {
 
 impl Frequencies {
     /// A check without an entry found nothing among the same operations.
-    fn of_check(&self, check: &str) -> Frequency {
+    pub(super) fn of_check(&self, check: &str) -> Frequency {
         let none = |other: &Frequency| {
             Frequency::of(
                 other.parts().map(|Tally { operations, .. }| Tally { operations, ..Tally::default() }),
@@ -289,151 +84,18 @@ impl Frequencies {
 }
 
 impl Frequency {
-    fn of([without_faults, with_faults]: [Tally; 2]) -> Self {
+    pub(super) fn of([without_faults, with_faults]: [Tally; 2]) -> Self {
         Self { without_faults, with_faults }
     }
 
-    fn parts(&self) -> [Tally; 2] {
+    pub(super) fn parts(&self) -> [Tally; 2] {
         [self.without_faults, self.with_faults]
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use rand::rngs::ChaCha8Rng;
-    use rand::{RngExt, SeedableRng};
-
-    use super::super::incidents::tests::spread;
-    use super::super::timeline::tests::{SECOND, timeline};
     use super::*;
-
-    const MANY_FAULTS: [u64; 10] = [2, 5, 8, 11, 14, 17, 20, 23, 26, 29];
-
-    /// Whether the losses `now` are a large rise from those `before`, and if so, whether it fails the gate.
-    fn rise(timeline: &Timeline, before: &[Span], now: &[Span]) -> Option<bool> {
-        let run = |spans| {
-            let by_check = [("check".to_owned(), Part::all(timeline, spans, 1.0))].into();
-            Occurrences([("a".to_owned(), by_check)].into())
-        };
-        run(now).rise("a", &run(before).frequencies("a").unwrap()).map(|rise| rise.fails)
-    }
-
-    fn at(ns: u64, findings: u64) -> Span {
-        Span { from_ns: ns, to_ns: ns, is_shown_in_load: true, findings }
-    }
-
-    fn at_once(count: u64, seconds: std::ops::Range<u64>) -> Vec<Span> {
-        spread(count, seconds, |ns| ns)
-    }
-
-    #[test]
-    fn only_a_large_and_lasting_rise_fails() {
-        let (all, one) = (|count| at_once(count, 0..30), vec![at(SECOND, 1)]);
-        let in_each_fault = |count| MANY_FAULTS.map(|second| at(second * SECOND, count)).to_vec();
-        for (what, before, now, expected) in [
-            ("one becomes hundreds", one.clone(), all(265), Some(true)),
-            ("one becomes a few", one.clone(), all(12), None),
-            ("five times as many", all(100), all(500), None),
-            ("fewer", all(500), all(5), None),
-            ("one large fault", vec![at(2 * SECOND, 1)], vec![at(5 * SECOND, 9_000)], Some(false)),
-            ("one burst without a fault", one.clone(), at_once(900, 3..5), Some(false)),
-            (
-                "a burst and a stray",
-                one,
-                [at_once(900, 3..5), vec![at(28 * SECOND, 1)]].concat(),
-                Some(false),
-            ),
-            ("every fault loses far more", in_each_fault(2), in_each_fault(60), Some(true)),
-            (
-                "losses without faults are added",
-                in_each_fault(2),
-                [in_each_fault(2), all(90)].concat(),
-                Some(true),
-            ),
-        ] {
-            assert_eq!(rise(&timeline(&MANY_FAULTS, &[]), &before, &now), expected, "{what}");
-        }
-    }
-
-    #[test]
-    fn crashes_that_lose_everything_fail_if_most_do() {
-        // Each crash loses two writes, or if it is one of `wipes`, the 30 of each second since the last of those.
-        let losses = |crashes: &[u64], wipes: &[u64]| {
-            let since = [0].iter().chain(wipes);
-            let wiped = since.zip(wipes).flat_map(|(&from, &to)| {
-                let from = from + u64::from(from > 0);
-                spread(30 * (to - from), from..to, move |_| to * SECOND + SECOND / 2)
-            });
-            Vec::from_iter(crashes.iter().map(|second| at(second * SECOND, 2)).chain(wiped))
-        };
-        let (two, three, many) = (&[10, 20][..], &[8, 16, 24][..], &MANY_FAULTS[..]);
-        for (crashes, wipes, fails) in [
-            (&[20][..], &[20][..], false),
-            (two, &[20], false),
-            (two, two, true),
-            (three, &[24], false),
-            (three, three, true),
-            (many, &[29], false),
-            (many, &[8, 17, 29], false),
-            (many, many, true),
-        ] {
-            let (timeline, usual, now) =
-                (timeline(crashes, &[]), losses(crashes, &[]), losses(crashes, wipes));
-            assert_eq!(rise(&timeline, &usual, &now), Some(fails), "{wipes:?} of {crashes:?}");
-            assert_eq!(rise(&timeline, &now, &now), None, "{wipes:?} of {crashes:?}, as recorded");
-
-            let dropped = [usual, at_once(900, 0..30)].concat();
-            assert_eq!(
-                rise(&timeline, &now, &dropped),
-                Some(true),
-                "{wipes:?} of {crashes:?} hide dropped writes"
-            );
-        }
-    }
-
-    #[test]
-    fn large_losses_in_every_crash_fail_if_small_ones_were_recorded() {
-        let (crashes, partitions) = ([5, 14, 23], [2, 8, 17, 26]);
-        let in_each =
-            |faults: &[u64], count| Vec::from_iter(faults.iter().map(|second| at(second * SECOND, count)));
-        let (wipes, small) = (in_each(&crashes, 240), in_each(&partitions, 2));
-        for (what, before, now, fails) in [
-            ("more partitions lose a little", small.clone(), [wipes.clone(), small].concat(), true),
-            (
-                "nothing tells how much a fault used to lose",
-                vec![at(SECOND, 1), at(20 * SECOND, 1)],
-                wipes,
-                false,
-            ),
-        ] {
-            assert_eq!(rise(&timeline(&crashes, &partitions), &before, &now), Some(fails), "{what}");
-        }
-    }
-
-    #[test]
-    fn the_load_tells_many_crashes_that_lose_everything_from_one() {
-        let crashes = &MANY_FAULTS[..9];
-        let in_load = |count| Vec::from_iter(crashes.iter().map(|second| at(second * SECOND, count)));
-        let in_the_end = |span: Span| Span { to_ns: 31 * SECOND, is_shown_in_load: false, ..span };
-        let usual = [in_load(2), in_load(12).into_iter().map(in_the_end).collect()].concat();
-        for (shown, fails) in [(2, false), (12, true)] {
-            let wiped = [in_load(shown), spread(2_600, 0..26, |_| 31 * SECOND)].concat();
-            assert_eq!(rise(&timeline(crashes, &[]), &usual, &wiped), Some(fails), "{shown} in each crash");
-        }
-    }
-
-    #[test]
-    fn steady_losses_do_not_rise_because_the_last_fault_ends_earlier() {
-        let steady = |count| [spread(count, 0..30, |_| 31 * SECOND), vec![at(3 * SECOND, 1)]].concat();
-        let recorded = Part::all(&timeline(&[29], &[]), &steady(300), 1.0)[0].tally();
-        assert_eq!(recorded.findings, 1);
-        for (count, is_rise) in [(300, false), (6_000, true)] {
-            assert_eq!(
-                Part::all(&timeline(&[26], &[]), &steady(count), 1.0)[0].is_far_above(&recorded),
-                is_rise
-            );
-        }
-    }
 
     #[test]
     fn a_check_keeps_the_operations_of_a_run_in_which_it_found_nothing() {
@@ -452,41 +114,5 @@ mod tests {
         let run =
             |findings, operations| Tally { findings, operations, shown_late: findings, ..Tally::default() };
         assert_eq!(run(200, 120_000).or_higher(run(12, 6_000)), run(12, 6_000));
-    }
-
-    #[test]
-    fn an_unchanged_system_whose_crashes_undo_a_second_rarely_fails() {
-        let (mut rng, timeline) = (ChaCha8Rng::seed_from_u64(1), timeline(&MANY_FAULTS, &[]));
-        let mut draw = || {
-            let crashes = MANY_FAULTS.into_iter().filter(|_| rng.random_bool(0.4));
-            Vec::from_iter(
-                crashes.flat_map(|second| spread(25, second - 1..second, move |_| second * SECOND)),
-            )
-        };
-        let pairs = std::iter::repeat_with(|| (draw(), draw()));
-        let known = pairs.filter(|(before, _)| !before.is_empty()).take(1_000);
-        assert_eq!(known.filter(|(before, now)| rise(&timeline, before, now) == Some(true)).count(), 0);
-    }
-
-    #[test]
-    fn an_unchanged_system_with_clusters_of_any_size_rarely_fails() {
-        // Half of the first kind have one finding, and one in a hundred has a hundred or more.
-        let sizes: [fn(f64) -> f64; 2] = [|chance| 1.0 / chance, |chance| 500.0 * chance];
-        let (mut rng, timeline) = (ChaCha8Rng::seed_from_u64(1), timeline(&MANY_FAULTS, &[]));
-        for (size, clusters) in
-            sizes.into_iter().flat_map(|size| [1.0, 3.0, 5.0, 12.0, 100.0].map(|mean| (size, mean)))
-        {
-            let mut draw = || {
-                let mut cluster = |slot| {
-                    let is_there = rng.random_bool(clusters / 300.0);
-                    is_there.then(|| at(slot * SECOND / 10, size(rng.random_range(0.002..1.0)) as u64))
-                };
-                Vec::from_iter((0..300).filter_map(&mut cluster))
-            };
-            let pairs = std::iter::repeat_with(|| (draw(), draw()));
-            let known = pairs.filter(|(before, _)| !before.is_empty()).take(1_000);
-            let alarms = known.filter(|(before, now)| rise(&timeline, before, now) == Some(true)).count();
-            assert!(alarms <= 3, "{alarms} alarms with {clusters} clusters in a run");
-        }
     }
 }

@@ -26,7 +26,7 @@ use serde::{Deserialize, Serialize};
 
 use super::case_rules::CaseRules;
 use super::changes::{Change, Changes};
-use super::frequency::{Occurrences, Rise};
+use super::occurrences::{Occurrences, Rise};
 use super::record::{CHECK_OF_CASES, Record, case_outcomes, failure_of};
 use super::{causes, marking, revision};
 

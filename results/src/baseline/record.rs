@@ -20,7 +20,8 @@ use growler_checker::verdict::cases::{CaseFailure, CaseOutcome, CaseStatus};
 use growler_checker::verdict::features::{FeatureStatus, FeatureSupport};
 use serde::{Deserialize, Serialize};
 
-use super::frequency::{Frequencies, Occurrences};
+use super::frequency::Frequencies;
+use super::occurrences::Occurrences;
 use super::{case_set, failures};
 
 pub(super) const CHECK_OF_CASES: &str = "api";
