@@ -5,11 +5,11 @@
 //! Histories of other tools have no such deadline, and do not get this check.
 //!
 //! A *gap* is something that a node's last final read lacks. [`lists`], [`registers`] and [`accounts`] find the gaps, and
-//! [`Durability::decide`] tells what each proves.
+//! [`Durability::decide`] tells what each proves. [`losses`] finds when the writes were lost.
 
 mod accounts;
-mod list_losses;
 mod lists;
+mod losses;
 mod registers;
 
 use std::time::Duration;
@@ -71,9 +71,12 @@ struct Subject<'o, 'h> {
     operations: Vec<&'o Operation<'h>>,
     /// Each node's last final read.
     reads: Vec<&'o Operation<'h>>,
-    /// For a list, the reads that succeeded before the final ones, in order of invocation.
+    /// The reads that succeeded before the final ones, in order of invocation.
     earlier_reads: Vec<&'o Operation<'h>>,
 }
+
+/// An operation, and the value or element that it writes.
+type Write<'o, 'h> = (&'o Operation<'h>, &'h Value);
 
 struct Gap<'o, 'h> {
     read: &'o Operation<'h>,
@@ -115,17 +118,13 @@ impl Durability {
         let mut objects: FxHashMap<Object<'h>, [Vec<&Operation<'h>>; 2]> = FxHashMap::default();
         let needs_reads = matches!(self.kind, Kind::Registers { in_sessions: true });
         for operation in operations.iter().filter(|operation| operation.outcome() != Outcome::Fail) {
-            let is_read_needed = needs_reads || operation.start_ns() >= self.phase.from_ns;
+            let is_load = operation.start_ns() < self.phase.from_ns;
             each_access(self.state, operation, |object, is_write| {
                 let [accesses, earlier_reads] = objects.entry(object).or_default();
-                if !is_write
-                    && !is_read_needed
-                    && matches!(self.kind, Kind::Lists)
-                    && operation.outcome() == Outcome::Ok
-                {
+                if !is_write && is_load && operation.outcome() == Outcome::Ok {
                     earlier_reads.push(operation);
                 }
-                if (is_write || is_read_needed)
+                if (is_write || needs_reads || !is_load)
                     && accesses.last().is_none_or(|last| last.call != operation.call)
                 {
                     accesses.push(operation);
@@ -179,11 +178,7 @@ impl Durability {
         let mut proof: Vec<u64> = writes.into_iter().flatten().filter_map(Op::index).collect();
         proof.extend(shown_by.into_iter().chain([read]).map(|read| read.index));
 
-        let mut losses = if matches!(self.kind, Kind::Lists) {
-            list_losses::losses(subject, read, faults_ns)
-        } else {
-            Vec::new()
-        };
+        let mut losses = losses::losses(self, subject, read, faults_ns);
         let facts = ObjectFacts::NotDurable {
             read: read.into(),
             first_miss: losses
@@ -196,7 +191,7 @@ impl Durability {
             is_bypassed,
             waited_ns: read.start_ns() - self.phase.from_ns,
         };
-        // The finding itself counts for the first element.
+        // The finding itself counts for the first lost write.
         losses.first_mut().into_iter().for_each(|first| first.elements -= 1);
         losses.retain(|loss| loss.elements > 0);
         Finding { recurrences: losses, ..Finding::new(name, read.key(), proof, facts) }

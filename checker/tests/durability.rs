@@ -61,6 +61,18 @@ impl Story {
         events
     }
 
+    /// For each lost write, the second of the read that shows the loss.
+    fn seconds_of_losses(&self, model: &str) -> Vec<u64> {
+        let phase = FinalPhase { from_ns: FINAL * SECOND, wait: Duration::ZERO, is_bound: true };
+        let events = self.events();
+        let report =
+            Durability::of(model, "serializable", phase).unwrap().report(&events, &Budget::default());
+        let seconds = report.findings.iter().flat_map(Finding::origins).flat_map(|origin| {
+            std::iter::repeat_n(events[origin.shown as usize].time / SECOND, origin.elements as usize)
+        });
+        seconds.collect()
+    }
+
     /// The name of the first anomaly, `unknown` or `valid`.
     fn outcome(&self, model: &str, promise: &str, is_bound: bool) -> String {
         let phase =
@@ -163,15 +175,47 @@ fn each_lost_append_shows_at_the_first_read_that_does_not_just_lag() {
             story.ok(nth, node, "txn", &append(nth)).ok(nth, node, "txn", &read)
         };
         let story = second(second(Story::default(), 1, "n1"), 2, "n1").fault(3, "kill").fault(3, "start");
-        let events = second(story, 3, node).ok(DEADLINE, "n1", "txn", &read_of(&shown(lists[3]))).events();
+        let story = second(story, 3, node).ok(DEADLINE, "n1", "txn", &read_of(&shown(lists[3])));
+        assert_eq!(story.seconds_of_losses("list-append"), expected, "{what}");
+    }
+}
 
-        let phase = FinalPhase { from_ns: FINAL * SECOND, wait: Duration::ZERO, is_bound: true };
-        let check = Durability::of("list-append", "serializable", phase).unwrap();
-        let report = check.report(&events, &Budget::default());
-        let seconds = report.findings.iter().flat_map(Finding::origins).flat_map(|origin| {
-            std::iter::repeat_n(events[origin.shown as usize].time / SECOND, origin.elements as usize)
-        });
-        assert_eq!(Vec::from_iter(seconds), expected, "{what}");
+#[test]
+fn a_transaction_that_reads_and_then_appends_shows_only_the_earlier_loss() {
+    let both = |list: &[u64], element: u64| json!([["r", "x", list], ["append", "x", element]]);
+    let story = Story::default().ok(1, "n1", "txn", &both(&[], 1)).ok(2, "n1", "txn", &both(&[1], 2));
+    let story = story.fault(3, "kill").fault(3, "start").ok(3, "n1", "txn", &both(&[], 3));
+    let story = story.ok(DEADLINE, "n1", "txn", &read_of(&json!([])));
+    assert_eq!(story.seconds_of_losses("list-append"), [3, 3, DEADLINE]);
+}
+
+#[test]
+fn each_lost_write_of_a_register_shows_at_the_read_that_goes_back_for_good() {
+    let write = |old: Option<u64>, new: u64| json!([["r", "x", old], ["w", "x", new]]);
+    let read = |value: Option<u64>| read_of(&json!(value));
+    let written = Story::default().ok(1, "n1", "txn", &write(None, 1)).ok(1, "n1", "txn", &write(Some(1), 2));
+    let written = written.ok(1, "n1", "txn", &read(Some(2))).ok(2, "n1", "txn", &write(Some(2), 3));
+    let written = written.ok(2, "n1", "txn", &json!([["r", "x", 3], ["w", "y", 1]]));
+    let written = written.fault(3, "kill").fault(3, "start");
+
+    // After the fault there is a transaction in each second. The final read follows.
+    type Row<'a> = (&'a str, &'a [Value], &'a str, Option<u64>, &'a [u64]);
+    let rows: [Row<'_>; 9] = [
+        ("only the final read shows it", &[], "n1", None, &[DEADLINE; 3]),
+        ("the fault empties the register", &[read(None)], "n1", None, &[3; 3]),
+        ("it undoes two writes", &[read(Some(1))], "n1", Some(1), &[3; 2]),
+        ("the first is lost later", &[read(Some(1))], "n1", None, &[3, 3, DEADLINE]),
+        ("a write sees that", &[write(None, 4)], "n1", None, &[3, 3, 3, DEADLINE]),
+        ("reads may lag behind what a write saw", &[read(Some(2))], "n1", None, &[DEADLINE; 3]),
+        ("another node may lag", &[read(None)], "n2", None, &[DEADLINE; 3]),
+        ("the node catches up", &[read(None), read(Some(3))], "n1", None, &[DEADLINE; 3]),
+        ("a later write hides the loss", &[write(None, 4), read(Some(4))], "n1", None, &[DEADLINE; 4]),
+    ];
+    for (what, later, node, last, expected) in rows {
+        let story =
+            (3..).zip(later).fold(written.clone(), |story, (second, txn)| story.ok(second, node, "txn", txn));
+        let story = story.ok(DEADLINE, "n1", "txn", &read(last));
+        assert_eq!(story.seconds_of_losses("rw-register"), expected, "{what}");
     }
 }
 

@@ -3,11 +3,9 @@
 use rustc_hash::{FxHashMap, FxHashSet};
 use serde_json::Value;
 
-use super::{Gap, Subject, precedes};
+use super::{Gap, Subject, Write, precedes};
 use crate::finding::facts::object::Lack;
 use crate::history::{Operation, elements};
-
-type Append<'o, 'h> = (&'o Operation<'h>, &'h Value);
 
 /// A gap that lag cannot explain, or else the first one.
 pub(super) fn gap<'o, 'h>(list: &Subject<'o, 'h>) -> Option<Gap<'o, 'h>> {
@@ -51,7 +49,7 @@ pub(super) fn gap<'o, 'h>(list: &Subject<'o, 'h>) -> Option<Gap<'o, 'h>> {
 }
 
 /// The gap of a list whose reads return only its length and its tail.
-fn short_tail<'o, 'h>(list: &Subject<'o, 'h>, appends: &[Append<'o, 'h>]) -> Option<Gap<'o, 'h>> {
+fn short_tail<'o, 'h>(list: &Subject<'o, 'h>, appends: &[Write<'o, 'h>]) -> Option<Gap<'o, 'h>> {
     let length = |read: &Operation<'h>| length(list.shown(read));
     list.reads.iter().find_map(|&read| {
         let least = appends.iter().filter(|(append, _)| precedes(append, read)).count() as u64;
@@ -67,7 +65,7 @@ fn short_tail<'o, 'h>(list: &Subject<'o, 'h>, appends: &[Append<'o, 'h>]) -> Opt
 }
 
 /// The appends that did not fail, in order of invocation.
-pub(super) fn appends<'o, 'h>(list: &Subject<'o, 'h>) -> Vec<Append<'o, 'h>> {
+pub(super) fn appends<'o, 'h>(list: &Subject<'o, 'h>) -> Vec<Write<'o, 'h>> {
     let mut appends = Vec::new();
     for &operation in &list.operations {
         // The result would do too, but unpacking the lists that it read takes much memory.

@@ -4,9 +4,8 @@
 //! acknowledged write must follow it: the value is the initial one, or the writer had seen it.
 
 use rustc_hash::FxHashSet;
-use serde_json::Value;
 
-use super::{Gap, Subject, precedes};
+use super::{Gap, Subject, Write, precedes};
 use crate::finding::facts::object::Lack;
 use crate::history::Operation;
 
@@ -28,16 +27,26 @@ pub(super) fn gap<'o, 'h>(register: &Subject<'o, 'h>, in_sessions: bool) -> Opti
     })
 }
 
-/// A write, with its value, that was acknowledged before `read` and must follow the value that it returned.
+/// The writes that did not fail, in order of invocation.
+pub(super) fn writes<'o, 'h>(register: &Subject<'o, 'h>) -> Vec<Write<'o, 'h>> {
+    let of_operation = |&operation: &&'o Operation<'h>| {
+        register
+            .steps(operation)
+            .into_iter()
+            .filter_map(move |(is_write, value)| is_write.then_some((operation, value)))
+    };
+    register.operations.iter().flat_map(of_operation).collect()
+}
+
+/// A write that was acknowledged before `read` and must follow the value that it returned.
 fn successor<'o, 'h>(
     register: &Subject<'o, 'h>,
     read: &Operation<'h>,
     in_sessions: bool,
-) -> Option<(&'o Operation<'h>, &'h Value)> {
+) -> Option<Write<'o, 'h>> {
     let old = register.shown(read);
-    let steps = register.operations.iter().flat_map(|operation| register.steps(operation));
     // A value with two sources, such as the initial absence and a delete, may be there for the second time.
-    if steps.filter(|step| *step == (true, old)).count() + usize::from(old.is_null()) > 1 {
+    if writes(register).iter().filter(|(_, value)| *value == old).count() + usize::from(old.is_null()) > 1 {
         return None;
     }
 

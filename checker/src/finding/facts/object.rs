@@ -91,7 +91,7 @@ facts! {
         /// `is_bypassed`, lag cannot explain that.
         NotDurable {
             read: Op,
-            /// For a list, the first read of the load that shows a loss, and not just lag.
+            /// The first read of the load that shows a loss, and not just lag.
             #[serde(skip_serializing_if = "Option::is_none")]
             first_miss: Option<Op>,
             lack: Lack,
