@@ -150,3 +150,17 @@ fn an_acknowledgement_of_another_value_is_malformed() {
         History::new(&HistoryBuilder::new().invoke(0, "append", 1).ok(0, json!([1, 2])).events()).is_err()
     );
 }
+
+#[test]
+fn a_loss_arises_between_the_record_and_the_first_other_one_at_its_offset() {
+    let history =
+        two().poll(4, &[]).append(30, 3).append(40, 3).final_poll(0, &[(1, 10), (3, 40)]).final_poll(4, &[]);
+    let evaluation = evaluated(&history.events());
+    let origins = |name: &str| {
+        let origins =
+            evaluation.findings().filter(|finding| finding.name() == name).flat_map(Finding::origins);
+        Vec::from_iter(origins.map(|origin| (origin.cause, origin.shown)))
+    };
+    assert_eq!(origins("lost-record"), [(2, 6), (6, 8)]);
+    assert_eq!(origins("conflicting-offsets"), [(2, 6)]);
+}

@@ -1,6 +1,7 @@
 //! Which operations tell when a finding arose. A baseline needs that to count independent incidents.
 
 use super::facts::eventual::EventualFacts;
+use super::facts::log::LogFacts;
 use super::facts::object::{Lack, ObjectFacts};
 use super::{Facts, Finding, Op};
 use crate::anomaly::Dropped;
@@ -41,19 +42,34 @@ impl Finding {
     pub(crate) fn origin(&self) -> Option<Origin> {
         let wrong = match self.facts {
             Facts::Eventual(EventualFacts::LostElement { first_miss: Some(read), .. })
+            | Facts::Log(LogFacts::Lost { first_miss: Some(read), .. })
             | Facts::Object(ObjectFacts::NotDurable { first_miss: Some(read), .. }) => read.index(),
             _ => self.details.wrong.or(self.anomaly.ops.last().copied()),
         };
-        let missed = match self.facts {
-            Facts::Object(ObjectFacts::NotDurable { lack: Lack::Write { write, .. }, .. }) => Some(write),
-            _ => None,
-        };
-        let cause = self.cause.or(missed).and_then(Op::index).or(wrong)?;
+        let cause = self.cause.or_else(|| missed(&self.facts)).and_then(Op::index).or(wrong)?;
         let key = hash_of(self.anomaly.key.as_ref());
         Some(Origin {
             earliest: self.anomaly.ops.first().copied().unwrap_or(cause),
             findings: 1 + self.stands_for,
             ..Origin::new(key, cause, wrong.unwrap_or(cause), &self.anomaly.dropped)
         })
+    }
+}
+
+/// The operation that had what the wrong response lacks, for the facts whose findings name no cause. One crash can remove what is
+/// missed only much later, so the wrong response alone would spread it over the run.
+fn missed(facts: &Facts) -> Option<Op> {
+    match facts {
+        Facts::Object(
+            ObjectFacts::NotDurable { lack: Lack::Write { write, .. }, .. }
+            | ObjectFacts::LostEnqueue { enqueue: write, .. },
+        ) => Some(*write),
+        Facts::Log(
+            LogFacts::Lost { record, .. }
+            | LogFacts::Skipped { record, .. }
+            | LogFacts::Moved { first: record, .. }
+            | LogFacts::SharedOffset { first: record, .. },
+        ) => Some(record.op),
+        _ => None,
     }
 }

@@ -213,7 +213,7 @@ fn of_log(facts: &LogFacts) -> Option<Culprit> {
         F::FailedAppendPolled { append, record } | F::PolledBeforeAppend { record, append } => {
             (record.op, Some(*append))
         }
-        F::Lost { record, missed_by } => (missed_by.last()?.poll, Some(record.op)),
+        F::Lost { record, missed_by, .. } => (missed_by.last()?.poll, Some(record.op)),
         F::Skipped { record, missed_by } | F::Diverged { record, missed_by } => {
             (missed_by.poll, Some(record.op))
         }

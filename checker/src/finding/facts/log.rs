@@ -16,8 +16,14 @@ facts! {
         NeverAppended { record: Sighting },
         FailedAppendPolled { append: Op, record: Sighting },
         PolledBeforeAppend { record: Sighting, append: Op },
-        /// A record disappeared. `record` is the last response that had its value.
-        Lost { record: Sighting, missed_by: Vec<Miss> },
+        /// A record disappeared. `record` is the last response that had its value, and `first_miss` the first later one with
+        /// another value at its offset.
+        Lost {
+            record: Sighting,
+            missed_by: Vec<Miss>,
+            #[serde(skip_serializing_if = "Option::is_none")]
+            first_miss: Option<Op>,
+        },
         Skipped { record: Sighting, missed_by: Miss },
         /// At the end, one node has the record, and the log of another node ends before it.
         Diverged { record: Sighting, missed_by: Miss },
@@ -93,7 +99,7 @@ impl LogFacts {
             Self::PolledBeforeAppend { record, append } => {
                 format!("{}, before its append began: {}.", record.clause(text), text.clause(*append))
             }
-            Self::Lost { record, missed_by } => {
+            Self::Lost { record, missed_by, .. } => {
                 let misses: Vec<_> = missed_by.iter().map(|miss| miss.clause(record, text)).collect();
                 format!(
                     "{}. Later, {}. No poll returned it again.",

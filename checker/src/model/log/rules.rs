@@ -3,6 +3,9 @@
 //! A *record* is a value at an offset. A *poll* reads records from a requested offset on, and *misses* one that it should have
 //! returned. A node *finally holds* the records that its *final* polls, which read the log's final state, show.
 
+use std::cell::LazyCell;
+use std::collections::BTreeMap;
+
 use super::final_polls::FinalPolls;
 use super::misses::{first_unread, passed_over};
 use super::records::{Log, Poll, end};
@@ -14,7 +17,7 @@ use crate::collections::index_sort::IndexSort;
 use crate::convergence::final_reads::QuietPeriods;
 use crate::finding::cause::{Cause, Evidence, MissedWrite, Persistence, causes};
 use crate::finding::facts::log::{LogFacts, Miss, Sighting};
-use crate::finding::{Facts, Finding, Op};
+use crate::finding::{Finding, Op};
 use crate::history::Outcome;
 use crate::verdict::collector::Findings;
 
@@ -79,17 +82,18 @@ fn evidence(is_held: bool, misses: &[&Poll<'_>]) -> Evidence {
     }
 }
 
+/// A finding whose proof is every operation that its facts mention.
+fn finding(log: &Log<'_>, name: &str, facts: LogFacts) -> Finding {
+    let mut ops = Vec::new();
+    let mut cited = Finding::new(name, log.key, Vec::new(), facts);
+    cited.each_cited(&mut |op: &mut Op| ops.extend(op.index()));
+    Finding::new(name, log.key, ops, cited.facts)
+}
+
 impl Rules<'_, '_> {
-    /// Adds a finding of the anomaly `name` about this log. `facts` builds its details, and the finding lists every operation
-    /// that those mention.
+    /// Adds a finding of the anomaly `name` about this log. `facts` builds its details.
     fn report(&mut self, name: &str, facts: impl FnOnce() -> LogFacts) {
-        let key = self.log.key;
-        self.findings.add_with(name, || {
-            let mut ops = Vec::new();
-            let mut cited = Finding::new(name, key, Vec::new(), Facts::from(facts()));
-            cited.each_cited(&mut |op: &mut Op| ops.extend(op.index()));
-            Finding::new(name, key, ops, cited.facts)
-        });
+        self.findings.add_with(name, || finding(self.log, name, facts()));
     }
 
     fn values_were_appended(&mut self) {
@@ -203,6 +207,11 @@ impl Rules<'_, '_> {
         // A value that was acknowledged without an offset, and never polled, can only be at an offset that no poll
         // spanned. Assume the lowest such offset.
         let unread = first_unread(log, log.polls.iter());
+        let sightings = LazyCell::new(|| {
+            BTreeMap::from_iter(
+                log.records.iter().map(|one| ((one.offset, end(one.first_seen)), one.first_seen)),
+            )
+        });
         let mut is_lost = vec![false; log.values.len()];
         for (id, value) in log.values.iter().enumerate() {
             let Some((seen, seen_at)) = value.last_seen else { continue };
@@ -220,9 +229,16 @@ impl Rules<'_, '_> {
                 later = vec![last];
             }
             is_lost[id] = true;
-            self.report(LOST_RECORD, || LogFacts::Lost {
+            let facts = |first_miss| LogFacts::Lost {
                 record: Sighting { op: seen.into(), offset: seen_at, value: value.value.clone() },
                 missed_by: later.iter().map(|poll| miss(log, poll, offset)).collect(),
+                first_miss,
+            };
+            self.findings.add_with(LOST_RECORD, || {
+                // The first miss only dates the loss, so it is no part of the proof.
+                let mut others = sightings.range((offset, end(seen) + 1)..=(offset, usize::MAX));
+                let first_miss = record.and(others.next()).map(|(_, other)| (*other).into());
+                Finding { facts: facts(first_miss).into(), ..finding(log, LOST_RECORD, facts(None)) }
             });
         }
         is_lost
