@@ -31,6 +31,7 @@ mod occurrences;
 mod record;
 mod revision;
 mod series;
+mod significance;
 mod spans;
 mod timeline;
 

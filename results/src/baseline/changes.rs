@@ -52,6 +52,10 @@ pub struct Changes {
     /// are none.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub possible_rises: Vec<Change>,
+    /// Those of `known` that were far more frequent, but only in the final reads, which cannot tell one fault from many. Absent if
+    /// there are none.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub undecided_rises: Vec<Change>,
     /// The number of cases that failed as recorded.
     pub known_cases: usize,
     /// The number of cases in the sweep; 0 for a workload without cases.

@@ -194,12 +194,16 @@ fn lists(runs: &[Changes], is_update: bool) -> Vec<List> {
         },
         List {
             label: "undecided",
-            meaning: "recorded cases that did not finish, and features that were neither served nor rejected",
+            meaning: "recorded cases that did not finish, features that were neither served nor rejected, and rises that may be chance",
             is_urgent: true,
             is_routine: false,
             causes: Vec::new(),
-            entries: [entries(runs, |run| &run.undecided), entries(runs, |run| &run.undecided_features)]
-                .concat(),
+            entries: [
+                entries(runs, |run| &run.undecided),
+                entries(runs, |run| &run.undecided_features),
+                entries(runs, |run| &run.undecided_rises),
+            ]
+            .concat(),
         },
         List {
             label: UNRECORDED,

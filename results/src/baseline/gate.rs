@@ -28,6 +28,7 @@ use super::case_rules::CaseRules;
 use super::changes::{Change, Changes};
 use super::occurrences::{Occurrences, Rise};
 use super::record::{CHECK_OF_CASES, Record, case_outcomes, failure_of};
+use super::significance::Significance;
 use super::{causes, marking, revision};
 
 /// The baseline of a run, as it was when the run began. With it, `growler check` needs no other file.
@@ -245,12 +246,17 @@ impl Gate {
             recorded.filter_map(|(name, before)| Some((name.clone(), occurrences.rise(name, before)?)));
         let mut gate = Cow::Borrowed(self);
         for (name, rise) in rises {
-            if rise.fails {
+            if rise.significance == Significance::Significant {
                 gate.to_mut().record.anomalies.remove(&name);
             }
             gate.to_mut().rises.insert(name, rise);
         }
         gate
+    }
+
+    /// How much more frequent than in the baseline the anomaly `name` has become, if that is much.
+    pub(crate) fn rise_of(&self, name: &str) -> Option<String> {
+        self.rises.get(name).map(|rise| rise.figures.clone())
     }
 
     /// Whether an anomaly of this name, outside any case, passes the gate: the baseline has it, or an update was requested.
@@ -315,15 +321,17 @@ impl Gate {
         let before = &self.record.anomalies;
         let now = &observed.anomalies;
 
-        let change = |name: &String| Change {
-            name: name.clone(),
-            rise: self.rises.get(name).map(|rise| rise.figures.clone()),
-            ..Change::default()
-        };
+        let change =
+            |name: &String| Change { name: name.clone(), rise: self.rise_of(name), ..Change::default() };
         changes.new.extend(now.difference(before).map(change));
         changes.known.extend(now.intersection(before).cloned());
-        let possible = now.intersection(before).filter(|name| self.rises.contains_key(*name) && !self.update);
-        changes.possible_rises.extend(possible.map(change));
+        let risen = |significance| {
+            let rises =
+                self.rises.iter().filter(move |(_, rise)| rise.significance == significance && !self.update);
+            rises.map(|(name, _)| name).filter(|name| now.contains(*name)).map(change)
+        };
+        changes.undecided_rises.extend(risen(Significance::Undecided));
+        changes.possible_rises.extend(risen(Significance::Chance));
         let is_covered = |name, now| self.record.frequencies.get(name).is_some_and(|known| known.covers(now));
         let counted = observed.frequencies.iter().filter(|(name, _)| before.contains(*name) && !self.update);
         changes

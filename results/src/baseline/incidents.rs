@@ -44,7 +44,7 @@ impl Incident {
 /// The faults that may be blamed for what only final reads show. It follows from where the causes lie, because each kind of loss
 /// leaves them in other places.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Suspects {
+pub(super) enum Suspects {
     /// Each fault undoes the writes near it, so the causes crowd at the starts of faults.
     Next,
     /// A fault undoes old writes, so the causes stop with it.
@@ -54,7 +54,7 @@ enum Suspects {
 }
 
 impl Suspects {
-    fn of(timeline: &Timeline, spans: &[Span]) -> Self {
+    pub(super) fn of(timeline: &Timeline, spans: &[Span]) -> Self {
         if crowd_at_faults(timeline, spans) {
             Self::Next
         } else if stop_with_a_fault(timeline, spans) || would_show_drops(timeline, spans) {
@@ -62,6 +62,11 @@ impl Suspects {
         } else {
             Self::Active
         }
+    }
+
+    /// The choice that gives the most incidents under faults, if this one leaves several faults to blame.
+    pub(super) fn earliest(self) -> Self {
+        if self == Self::AllLater { Self::Next } else { self }
     }
 
     /// The positions of the faults that may have caused these findings.
@@ -76,8 +81,7 @@ impl Suspects {
 }
 
 /// The incidents without faults, and those with one.
-pub(super) fn incidents(timeline: &Timeline, spans: &[Span]) -> [Incidents; 2] {
-    let suspects = Suspects::of(timeline, spans);
+pub(super) fn incidents(timeline: &Timeline, spans: &[Span], suspects: Suspects) -> [Incidents; 2] {
     let mut incidents: [Incidents; 2] = Default::default();
     let mut by_suspects: BTreeMap<(usize, usize), Vec<&Span>> = BTreeMap::new();
     for span in spans {
@@ -118,9 +122,10 @@ fn crowd_at_faults(timeline: &Timeline, spans: &[Span]) -> bool {
         nearer += span.findings;
         nearer >= all - all / 10
     });
+    let Some(farthest) = farthest else { return false };
 
     // Within a slot, the few samples of the load would give too low a share.
-    let within = farthest.map_or(0, |span| distance(span)).max(SLOT_NS);
+    let within = distance(farthest).max(SLOT_NS);
     let (near, far) = late.split_at(late.partition_point(|span| distance(span) <= within));
     let slots = |spans: &[&Span]| BTreeSet::from_iter(spans.iter().map(|span| slot(span))).len();
     crowd(slots(near), slots(far), timeline.share_near_faults(within))
@@ -169,6 +174,10 @@ pub(super) mod tests {
 
     use super::super::timeline::tests::{SECOND, timeline};
     use super::*;
+
+    fn incidents(timeline: &Timeline, spans: &[Span]) -> [Incidents; 2] {
+        super::incidents(timeline, spans, Suspects::of(timeline, spans))
+    }
 
     /// `count` findings whose causes are spread evenly over these seconds. `shown` gives the time of each one's wrong response.
     pub(in super::super) fn spread(count: u64, seconds: Range<u64>, shown: impl Fn(u64) -> u64) -> Vec<Span> {

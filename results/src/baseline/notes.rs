@@ -115,6 +115,11 @@ fn next_steps(run: &Changes, is_worse: bool) -> Vec<Note> {
             "to accept that a feature stays undecided, delete its entry from the baseline",
         ));
     }
+    if !run.undecided_rises.is_empty() {
+        notes.push(Note::plain(
+            "writes from before several faults are lost; run other seeds to see whether that is rare",
+        ));
+    }
     notes
 }
 

@@ -1,13 +1,8 @@
 //! When the anomalies of a run showed, and whether one is so much more frequent than in the baseline that chance cannot explain it.
 //!
-//! Findings cluster, so the evidence is their [incidents](super::incidents). A rise, with faults or without, fails the gate only if it
-//! has all of these:
-//!
-//! - It is large: `FACTOR` times the findings for each operation.
-//! - It is significant: [`Part::chance`] is below `CHANCE_MAX`.
-//! - It lasts: the middle half of its incidents spans a quarter of the load, so that one burst is not enough.
+//! A *rise* has `FACTOR` times the recorded findings for each operation, with faults or without. Findings cluster, so its
+//! [significance](super::significance) depends on their [incidents](super::incidents).
 
-use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::iter::zip;
 
@@ -17,8 +12,9 @@ use growler_checker::history::Outcome;
 use growler_plan::Plan;
 
 use super::frequency::{Frequencies, Frequency, Tally};
-use super::incidents::{CHANCE_MAX, FACTOR, Incident, chance, incidents};
+use super::incidents::{FACTOR, Suspects, incidents};
 use super::series::Series;
+use super::significance::{Evidence, Significance};
 use super::spans::{Span, Spans};
 use super::timeline::{Timeline, fault_periods};
 use crate::history::long::Operations;
@@ -37,17 +33,17 @@ struct Part {
     /// Includes its share of the findings that have no origin.
     findings: u64,
     operations: u64,
-    incidents: Vec<Incident>,
+    blamed: Evidence,
+    /// The incidents if each finding that only a final read shows counts for the earliest fault that may have caused it.
+    earliest: Evidence,
     shown_in_load: u64,
     shown_late: u64,
-    is_lasting: bool,
 }
 
 /// A large increase in the frequency of a known anomaly.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Rise {
-    /// Whether chance cannot explain it.
-    pub(super) fails: bool,
+    pub(super) significance: Significance,
     pub(super) figures: String,
 }
 
@@ -102,13 +98,13 @@ impl Occurrences {
         Some(Frequencies(self.0.get(name)?.iter().map(of_check).collect()))
     }
 
-    /// The rise, if the anomaly `name` has become far more frequent than `recorded`. One that fails the gate is preferred.
+    /// The rise, if the anomaly `name` has become far more frequent than `recorded`. The most significant one is preferred.
     pub(super) fn rise(&self, name: &str, recorded: &Frequencies) -> Option<Rise> {
         let checks = self.0.get(name)?.iter();
         let parts = checks.flat_map(|(check, parts)| zip(parts, recorded.of_check(check).parts()).zip(PARTS));
         let rises =
             parts.filter(|((now, before), _)| now.is_far_above(before)).map(|((now, before), when)| Rise {
-                fails: now.is_lasting && now.chance(&before) < CHANCE_MAX,
+                significance: now.significance(&before),
                 figures: format!(
                     "{} during {} {when}, up from {} during {}",
                     count(now.findings),
@@ -117,45 +113,44 @@ impl Occurrences {
                     count(before.operations)
                 ),
             });
-        rises.min_by_key(|rise| !rise.fails)
+        rises.min_by_key(|rise| rise.significance)
     }
 }
 
 impl Part {
     /// The parts of an anomaly that has `scale` times as many findings as those with `spans`.
     fn all(timeline: &Timeline, spans: &[Span], scale: f64) -> [Self; 2] {
-        let incidents = incidents(timeline, spans);
+        let suspects = Suspects::of(timeline, spans);
+        let [blamed, earliest] =
+            [suspects, suspects.earliest()].map(|suspects| incidents(timeline, spans, suspects));
         let scaled = |findings: u64| (findings as f64 * scale).round() as u64;
         std::array::from_fn(|part| {
-            let (starts, incidents): (Vec<u64>, Vec<Incident>) = incidents[part].iter().unzip();
             let load = &timeline.loads[part];
             let shown = |in_load: bool| {
                 let end_ns = |span: &Span| if in_load { span.to_ns } else { span.from_ns };
                 let own = spans.iter().filter(|span| timeline.part_of(span.from_ns, end_ns(span)) == part);
                 own.filter(|span| span.is_shown_in_load == in_load).map(|span| span.findings).sum()
             };
-            let before = |quarter: usize| {
-                starts.get(starts.len() * quarter / 4).map_or(0.0, |start| load.share_before(*start))
-            };
+            let evidence = |incidents| Evidence::new(incidents, timeline, load, scale);
             Self {
-                findings: scaled(incidents.iter().map(|incident| incident.findings).sum()),
+                findings: scaled(blamed[part].values().map(|incident| incident.findings).sum()),
                 operations: load.operations,
-                incidents,
+                blamed: evidence(&blamed[part]),
+                earliest: evidence(&earliest[part]),
                 shown_in_load: shown(true),
                 shown_late: scaled(shown(false)),
-                // The findings without an origin may have continued for as long again, in proportion.
-                is_lasting: (before(3) - before(1)) * scale >= 0.25,
             }
         })
     }
 
     fn tally(&self) -> Tally {
+        let incidents = &self.blamed.incidents;
         Tally {
             findings: self.findings,
             operations: self.operations,
-            incidents: self.incidents.len() as u64,
-            largest: self.incidents.iter().map(|incident| incident.findings).max().unwrap_or(0),
-            largest_in_load: self.incidents.iter().map(|incident| incident.in_load).max().unwrap_or(0),
+            incidents: incidents.len() as u64,
+            largest: incidents.iter().map(|incident| incident.findings).max().unwrap_or(0),
+            largest_in_load: incidents.iter().map(|incident| incident.in_load).max().unwrap_or(0),
             shown_late: self.shown_late,
         }
     }
@@ -171,43 +166,16 @@ impl Part {
             || exceeds(self.shown_in_load, before.findings)
     }
 
-    /// The probability that an unchanged system has so many incidents or, if that is lower, such large ones.
-    ///
-    /// Each incident of the two runs is as likely to be in this one as its share of the operations says, and so is each of the
-    /// largest. That alone needs ten large incidents, but a run may have only two crashes. So the sizes count too, of all
-    /// incidents or of those with a crash.
-    ///
-    /// One crash may get all that only final reads show, although many destroyed it. So the sizes are also compared without that.
-    fn chance(&self, before: &Tally) -> f64 {
+    fn significance(&self, before: &Tally) -> Significance {
         let share = self.operations as f64 / (self.operations as f64 + before.operations as f64);
-        let by_size = |size: fn(&Incident) -> u64, largest: u64| {
-            let of_kind = |needs_crash: bool| {
-                let incidents = self.incidents.iter().filter(|incident| incident.has_crash || !needs_crash);
-                chance_of_sizes(incidents.map(size).collect(), largest, before.incidents)
-            };
-            let larger = self.incidents.iter().filter(|incident| size(incident) > largest).count();
-            let of_ranks = chance(larger as u64, 0, share);
-            // Fisher's method gives the probability of so small a product of two probabilities.
-            let product = (of_ranks * of_kind(false).min(of_kind(true))).max(f64::MIN_POSITIVE);
-            of_ranks.min(product * (1.0 - product.ln()))
-        };
-        chance(self.incidents.len() as u64, before.incidents, share)
-            .min(by_size(|incident| incident.findings, before.largest))
-            .min(by_size(|incident| incident.in_load, before.largest_in_load))
+        if self.blamed.is_significant(share, before) {
+            Significance::Significant
+        } else if self.earliest.is_significant(share, before) && !self.blamed.load_shows_one(before) {
+            Significance::Undecided
+        } else {
+            Significance::Chance
+        }
     }
-}
-
-/// The probability that most of these incidents, and at least two, exceed the `largest` of those `recorded` by as much as they do.
-///
-/// It assumes that two incidents differ `n`-fold with a probability of at most 1/`n`, and pairs each of a majority with a recorded
-/// one. A minority counts for nothing, however large, because it may be a rare accident.
-fn chance_of_sizes(mut sizes: Vec<u64>, largest: u64, recorded: u64) -> f64 {
-    sizes.sort_unstable_by_key(|size| Reverse(*size));
-    let majority = (sizes.len() / 2 + 1).max(2);
-    let of_largest = |(least, count): (&u64, u64)| {
-        (largest.max(1) as f64 / *least as f64).powf(recorded.min(count) as f64)
-    };
-    sizes.iter().zip(1..).skip(majority - 1).map(of_largest).fold(1.0, f64::min)
 }
 
 #[cfg(test)]
@@ -217,17 +185,18 @@ mod tests {
 
     use super::super::incidents::tests::spread;
     use super::super::timeline::tests::{SECOND, timeline};
+    use super::Significance::{Chance, Significant, Undecided};
     use super::*;
 
     const MANY_FAULTS: [u64; 10] = [2, 5, 8, 11, 14, 17, 20, 23, 26, 29];
 
-    /// Whether the losses `now` are a large rise from those `before`, and if so, whether it fails the gate.
-    fn rise(timeline: &Timeline, before: &[Span], now: &[Span]) -> Option<bool> {
+    /// What it proves if the losses `now` are a large rise from those `before`.
+    fn rise(timeline: &Timeline, before: &[Span], now: &[Span]) -> Option<Significance> {
         let run = |spans| {
             let by_check = [("check".to_owned(), Part::all(timeline, spans, 1.0))].into();
             Occurrences([("a".to_owned(), by_check)].into())
         };
-        run(now).rise("a", &run(before).frequencies("a").unwrap()).map(|rise| rise.fails)
+        run(now).rise("a", &run(before).frequencies("a").unwrap()).map(|rise| rise.significance)
     }
 
     fn at(ns: u64, findings: u64) -> Span {
@@ -243,24 +212,24 @@ mod tests {
         let (all, one) = (|count| at_once(count, 0..30), vec![at(SECOND, 1)]);
         let in_each_fault = |count| MANY_FAULTS.map(|second| at(second * SECOND, count)).to_vec();
         for (what, before, now, expected) in [
-            ("one becomes hundreds", one.clone(), all(265), Some(true)),
+            ("one becomes hundreds", one.clone(), all(265), Some(Significant)),
             ("one becomes a few", one.clone(), all(12), None),
             ("five times as many", all(100), all(500), None),
             ("fewer", all(500), all(5), None),
-            ("one large fault", vec![at(2 * SECOND, 1)], vec![at(5 * SECOND, 9_000)], Some(false)),
-            ("one burst without a fault", one.clone(), at_once(900, 3..5), Some(false)),
+            ("one large fault", vec![at(2 * SECOND, 1)], vec![at(5 * SECOND, 9_000)], Some(Chance)),
+            ("one burst without a fault", one.clone(), at_once(900, 3..5), Some(Chance)),
             (
                 "a burst and a stray",
                 one,
                 [at_once(900, 3..5), vec![at(28 * SECOND, 1)]].concat(),
-                Some(false),
+                Some(Chance),
             ),
-            ("every fault loses far more", in_each_fault(2), in_each_fault(60), Some(true)),
+            ("every fault loses far more", in_each_fault(2), in_each_fault(60), Some(Significant)),
             (
                 "losses without faults are added",
                 in_each_fault(2),
                 [in_each_fault(2), all(90)].concat(),
-                Some(true),
+                Some(Significant),
             ),
         ] {
             assert_eq!(rise(&timeline(&MANY_FAULTS, &[]), &before, &now), expected, "{what}");
@@ -279,25 +248,25 @@ mod tests {
             Vec::from_iter(crashes.iter().map(|second| at(second * SECOND, 2)).chain(wiped))
         };
         let (two, three, many) = (&[10, 20][..], &[8, 16, 24][..], &MANY_FAULTS[..]);
-        for (crashes, wipes, fails) in [
-            (&[20][..], &[20][..], false),
-            (two, &[20], false),
-            (two, two, true),
-            (three, &[24], false),
-            (three, three, true),
-            (many, &[29], false),
-            (many, &[8, 17, 29], false),
-            (many, many, true),
+        for (crashes, wipes, expected) in [
+            (&[20][..], &[20][..], Chance),
+            (two, &[20], Chance),
+            (two, two, Significant),
+            (three, &[24], Chance),
+            (three, three, Significant),
+            (many, &[29], Chance),
+            (many, &[8, 17, 29], Chance),
+            (many, many, Significant),
         ] {
             let (timeline, usual, now) =
                 (timeline(crashes, &[]), losses(crashes, &[]), losses(crashes, wipes));
-            assert_eq!(rise(&timeline, &usual, &now), Some(fails), "{wipes:?} of {crashes:?}");
+            assert_eq!(rise(&timeline, &usual, &now), Some(expected), "{wipes:?} of {crashes:?}");
             assert_eq!(rise(&timeline, &now, &now), None, "{wipes:?} of {crashes:?}, as recorded");
 
             let dropped = [usual, at_once(900, 0..30)].concat();
             assert_eq!(
                 rise(&timeline, &now, &dropped),
-                Some(true),
+                Some(Significant),
                 "{wipes:?} of {crashes:?} hide dropped writes"
             );
         }
@@ -309,16 +278,28 @@ mod tests {
         let in_each =
             |faults: &[u64], count| Vec::from_iter(faults.iter().map(|second| at(second * SECOND, count)));
         let (wipes, small) = (in_each(&crashes, 240), in_each(&partitions, 2));
-        for (what, before, now, fails) in [
-            ("more partitions lose a little", small.clone(), [wipes.clone(), small].concat(), true),
+        for (what, before, now, expected) in [
+            ("more partitions lose a little", small.clone(), [wipes.clone(), small].concat(), Significant),
             (
                 "nothing tells how much a fault used to lose",
                 vec![at(SECOND, 1), at(20 * SECOND, 1)],
                 wipes,
-                false,
+                Chance,
             ),
         ] {
-            assert_eq!(rise(&timeline(&crashes, &partitions), &before, &now), Some(fails), "{what}");
+            assert_eq!(rise(&timeline(&crashes, &partitions), &before, &now), Some(expected), "{what}");
+        }
+    }
+
+    #[test]
+    fn large_losses_in_a_row_of_crashes_fail_unless_many_other_crashes_lose_nothing() {
+        let (row, others) = ([12, 13, 14, 15], [2, 4, 6, 8, 10, 18, 20, 22, 24, 26, 28]);
+        let in_each = |count| row.map(|second| at(second * SECOND, count));
+        for (what, timeline, expected) in [
+            ("the other faults are partitions", timeline(&row, &others), Significant),
+            ("they are crashes", timeline(&[&row[..], &others].concat(), &[]), Chance),
+        ] {
+            assert_eq!(rise(&timeline, &in_each(2), &in_each(200)), Some(expected), "{what}");
         }
     }
 
@@ -328,10 +309,21 @@ mod tests {
         let in_load = |count| Vec::from_iter(crashes.iter().map(|second| at(second * SECOND, count)));
         let in_the_end = |span: Span| Span { to_ns: 31 * SECOND, is_shown_in_load: false, ..span };
         let usual = [in_load(2), in_load(12).into_iter().map(in_the_end).collect()].concat();
-        for (shown, fails) in [(2, false), (12, true)] {
-            let wiped = [in_load(shown), spread(2_600, 0..26, |_| 31 * SECOND)].concat();
-            assert_eq!(rise(&timeline(crashes, &[]), &usual, &wiped), Some(fails), "{shown} in each crash");
+        for (what, shown, expected) in [
+            ("the load shows nothing unusual", in_load(2), Undecided),
+            ("it shows one crash", [in_load(2), vec![at(26 * SECOND, 10)]].concat(), Chance),
+            ("it shows three", [in_load(2), in_load(10)[6..].to_vec()].concat(), Undecided),
+            ("it shows all", in_load(12), Significant),
+        ] {
+            let wiped = [shown, spread(2_600, 0..26, |_| 31 * SECOND)].concat();
+            assert_eq!(rise(&timeline(crashes, &[]), &usual, &wiped), Some(expected), "{what}");
         }
+        let undone = [usual.clone(), spread(2_600, 25..26, |_| 31 * SECOND)].concat();
+        assert_eq!(
+            rise(&timeline(crashes, &[]), &usual, &undone),
+            Some(Chance),
+            "only recent writes are lost"
+        );
     }
 
     #[test]
@@ -358,7 +350,12 @@ mod tests {
         };
         let pairs = std::iter::repeat_with(|| (draw(), draw()));
         let known = pairs.filter(|(before, _)| !before.is_empty()).take(1_000);
-        assert_eq!(known.filter(|(before, now)| rise(&timeline, before, now) == Some(true)).count(), 0);
+        assert_eq!(
+            known
+                .filter(|(before, now)| rise(&timeline, before, now).is_some_and(|rise| rise != Chance))
+                .count(),
+            0
+        );
     }
 
     #[test]
@@ -378,7 +375,9 @@ mod tests {
             };
             let pairs = std::iter::repeat_with(|| (draw(), draw()));
             let known = pairs.filter(|(before, _)| !before.is_empty()).take(1_000);
-            let alarms = known.filter(|(before, now)| rise(&timeline, before, now) == Some(true)).count();
+            let alarms = known
+                .filter(|(before, now)| rise(&timeline, before, now).is_some_and(|rise| rise != Chance))
+                .count();
             assert!(alarms <= 3, "{alarms} alarms with {clusters} clusters in a run");
         }
     }

@@ -30,6 +30,8 @@ pub(super) struct Period {
 pub(super) struct Timeline {
     /// The periods of the faults, in order.
     pub(super) faults: Vec<Period>,
+    /// The starts of those with a crash.
+    crashes: Vec<u64>,
     /// The load without faults, and that with them.
     pub(super) loads: [Load; 2],
     /// Whether some response of the load was found to be stale.
@@ -54,7 +56,8 @@ impl Load {
 impl Timeline {
     /// `load` passes the start of each operation that succeeded to its argument.
     pub(super) fn new(faults: Vec<Period>, load: impl FnOnce(&mut dyn FnMut(u64))) -> Self {
-        let mut timeline = Self { faults, loads: Default::default(), has_stale_load: false };
+        let crashes = faults.iter().filter(|fault| fault.has_crash).map(|fault| fault.start).collect();
+        let mut timeline = Self { faults, crashes, loads: Default::default(), has_stale_load: false };
         load(&mut |start_ns| {
             let load = &mut timeline.loads[timeline.part_of(start_ns, start_ns)];
             load.samples.extend(load.operations.is_multiple_of(SAMPLE_EVERY).then_some(start_ns));
@@ -67,6 +70,11 @@ impl Timeline {
     /// The share of the whole load that began before this time.
     pub(super) fn share_before(&self, ns: u64) -> f64 {
         self.share(|load| load.share_before(ns))
+    }
+
+    /// The share of the periods with a crash that began before this time.
+    pub(super) fn share_of_crashes_before(&self, ns: u64) -> f64 {
+        self.crashes.partition_point(|start| *start < ns) as f64 / self.crashes.len().max(1) as f64
     }
 
     /// The share of the whole load that began at most this far from the start of a fault.

@@ -75,7 +75,7 @@ impl Grounds {
         let is_unchecked =
             |check: &&str| reports.get(*check).is_some_and(|report| report.unchecked.is_some());
         Self {
-            violations: violations(&obstacles, reports, &[found, &of_cases].concat()),
+            violations: violations(&obstacles, reports, &[found, &of_cases].concat(), baseline),
             has_expected: names.chain(nameless(reports)).any(|name| expectations.expects(name)),
             has_searched_for_expected: checked.unfinished.is_empty()
                 && checked.outcomes.counts().ok > 0
@@ -120,6 +120,7 @@ impl Judgement<'_> {
             reasons.extend(changes.and_then(gap_of_baseline));
             reasons.extend(changes.and_then(incomparable_cases));
             reasons.extend(changes.and_then(undecided_features));
+            reasons.extend(changes.into_iter().flat_map(undecided_rises));
             reasons.extend(run.into_iter().flat_map(|run| self.gaps_of_run(run)).map(vacuous));
             reasons.extend(grounds.gaps.iter().cloned());
         }
@@ -269,6 +270,13 @@ fn undecided_features(changes: &Changes) -> Option<Reason> {
     Some(Reason::new(Verdict::Unknown, text))
 }
 
+fn undecided_rises(changes: &Changes) -> impl Iterator<Item = Reason> {
+    changes.undecided_rises.iter().map(|rise| {
+        let text = format!("the run cannot tell whether one fault or many caused the rise in {rise}");
+        Reason::new(Verdict::Unknown, text)
+    })
+}
+
 /// Turns something that prevents a pass into a reason. `None` for a finding, because [`violations`] groups those by name.
 fn reason(obstacle: &Obstacle<'_>) -> Option<Reason> {
     Some(match obstacle {
@@ -315,6 +323,7 @@ fn violations(
     obstacles: &[Obstacle<'_>],
     reports: &BTreeMap<String, Report>,
     found: &[&Finding],
+    baseline: Option<&Gate>,
 ) -> Vec<Reason> {
     let forbidden: HashSet<*const Finding> = obstacles
         .iter()
@@ -340,7 +349,9 @@ fn violations(
         );
         let more = if total > 1 { format!(" (and {} more)", count(total - 1)) } else { String::new() };
         let new = if finding.baseline.is_some() { "new: " } else { "" };
-        let text = format!("{new}{name}: {}{more}", finding.anomaly.explanation);
+        let rise =
+            baseline.and_then(|gate| gate.rise_of(name)).map(|rise| format!(" ({rise})")).unwrap_or_default();
+        let text = format!("{new}{name}{rise}: {}{more}", finding.anomaly.explanation);
         reasons.push(Reason::of_anomaly(name, text));
     }
     reasons

@@ -182,6 +182,16 @@ fn a_gate_mentions_a_rise_that_may_be_chance() {
 }
 
 #[test]
+fn the_reason_for_a_red_gate_gives_the_rise() {
+    let usual = LossyServer { crashes: &CRASHES, ..LossyServer::new("set") };
+    let wiped = served(LossyServer { wipes: &CRASHES, ..usual }, "eventual");
+    let reason = gate(&served(usual, "eventual"), wiped, &[]).reasons.remove(0).text;
+    let figures =
+        "new: lost-element (1\u{202f}452 during 330 operations under faults, up from 6 during 330): ";
+    assert!(reason.starts_with(figures), "{reason}");
+}
+
+#[test]
 fn three_crashes_that_each_lose_everything_fail() {
     for promise in ["eventual", "linearizable"] {
         let usual = LossyServer { crashes: &CRASHES, ..LossyServer::new("set") };
@@ -204,7 +214,7 @@ fn crashes_that_lose_everything_do_not_hide_dropped_writes() {
     }
 }
 
-/// A run of `list-append` under `serializable`, with the check of its final reads. `evaluation` has the other checks.
+/// A run of transactions under `serializable`, with the check of its final reads. `evaluation` has the other checks.
 fn with_durability(server: LossyServer, evaluation: fn(&History<'_>) -> Evaluation) -> Run {
     let (events, promise) = (server.history(), "serializable");
     let history = History::new(&events).unwrap();
@@ -268,8 +278,60 @@ fn reads_that_lag_do_not_split_the_losses_of_one_crash() {
             LossyServer { crashes: &MANY_CRASHES, key_lifetime, lag, ..LossyServer::new("list-append") };
         let [before, now] = [&[][..], &MANY_CRASHES[13..]]
             .map(|wipes| with_durability(LossyServer { wipes, ..usual }, |_| Evaluation::default()));
-        assert_eq!(rises(&before, &now).map(|rises| rises.len()), [0, 1], "{key_lifetime}, {lag}");
+        let changes = gate(&before, now, &[]).baseline.unwrap();
+        // The reads of such short lists lag too much to show any element.
+        let expected = if (key_lifetime, lag) == (24, 6) { [0, 1, 0] } else { [0, 0, 1] };
+        let lists = [changes.new, changes.undecided_rises, changes.possible_rises];
+        assert_eq!(lists.map(|list| list.len()), expected, "{key_lifetime}, {lag}");
     }
+}
+
+#[test]
+fn reads_of_the_load_tell_which_crash_lost_a_register() {
+    // Each crash follows the last writes of the active keys, and precedes their last reads.
+    const CRASHES: [u64; 14] =
+        [196, 396, 596, 796, 996, 1_196, 1_396, 1_596, 1_796, 1_996, 2_196, 2_396, 2_596, 2_796];
+    for lag in [0, 6] {
+        let usual =
+            LossyServer { crashes: &CRASHES, key_lifetime: 40, lag, ..LossyServer::new("rw-register") };
+        let run = |wipes| with_durability(LossyServer { wipes, ..usual }, |_| Evaluation::default());
+        assert_only_the_rise_fails(&run(&[]), &run(&CRASHES));
+        assert_eq!(rises(&run(&[]), &run(&CRASHES[13..])).map(|rises| rises.len()), [0, 1], "{lag}");
+    }
+}
+
+#[test]
+fn a_gate_is_undecided_if_no_read_tells_one_crash_from_many() {
+    // Each key is replaced before the load reads it.
+    let usual = LossyServer { crashes: &MANY_CRASHES, key_lifetime: 4, ..LossyServer::new("rw-register") };
+    let run = |wipes| with_durability(LossyServer { wipes, ..usual }, |_| Evaluation::default());
+    for wipes in [&MANY_CRASHES[..], &MANY_CRASHES[13..]] {
+        let results = gate(&run(&[]), run(wipes), &[]);
+        assert_eq!(results.verdict, Unknown);
+        let reason = &results.reasons[0].text;
+        assert!(reason.contains("one fault or many caused the rise in lost-write: 1\u{202f}3"), "{reason}");
+        assert_eq!(gate(&run(wipes), run(wipes), &[]).verdict, Pass);
+    }
+}
+
+#[test]
+fn elements_that_one_crash_takes_from_queues_are_one_incident_however_late_that_shows() {
+    const CRASHES: [u64; 9] = [300, 600, 900, 1_200, 1_500, 1_800, 2_100, 2_400, 2_700];
+    // Each queue gets an element before the first crash, and is found empty in its turn if it is among every `nth`.
+    let run = |nth: u64| {
+        let (mut history, queue) = (HistoryBuilder::new(), |number: u64| format!("q{number}"));
+        for number in 0..300 {
+            history = history.on(queue(number).as_str()).invoke(0, "enqueue", number).ok(0, number);
+        }
+        for turn in 0..2_700_u64 {
+            let number = turn / 9;
+            let element = (turn % 9 == 0 && !number.is_multiple_of(nth)).then_some(number);
+            history = history.on(queue(number).as_str()).invoke(0, "dequeue", ()).ok(0, json!(element));
+        }
+        let server = LossyServer { crashes: &CRASHES, ..LossyServer::new("queue") };
+        checked(server.model, "linearizable", &LossyServer::timed(history), server.faults())
+    };
+    assert_eq!(rises(&run(100), &run(1)).map(|rises| rises.len()), [0, 1]);
 }
 
 #[test]

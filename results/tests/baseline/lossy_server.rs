@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use growler_checker::history::{Event, HistoryBuilder};
+use growler_checker::history::{Event, EventType, HistoryBuilder, Process};
 use growler_plan::FaultEntry;
 use serde_json::{Value, json};
 
@@ -45,13 +45,28 @@ impl LossyServer {
             keys.insert(key);
             if (nth / ACTIVE_KEYS).is_multiple_of(2) {
                 writes += 1;
+                history = self.write(history, key, writes, &log);
                 log.extend((!writes.is_multiple_of(self.drops_every)).then_some((key, writes)));
-                history = self.write(history, key, writes);
             } else {
                 history = self.read(history, key, &log[..log.len().saturating_sub(self.lag)]);
             }
         }
-        Self::timed(keys.into_iter().fold(history, |history, key| self.read(history, key, &log)))
+        self.with_crashes(Self::timed(
+            keys.into_iter().fold(history, |history, key| self.read(history, key, &log)),
+        ))
+    }
+
+    /// Inserts the nemesis' events.
+    fn with_crashes(self, mut events: Vec<Event>) -> Vec<Event> {
+        for &nth in self.crashes.iter().rev() {
+            let event = |f| Event {
+                time: nth * OPERATION_NS,
+                ..Event::new(Process::Nemesis, EventType::Info, f, Value::Null)
+            };
+            events.splice(2 * nth as usize..2 * nth as usize, ["kill", "start"].map(event));
+        }
+        events.iter_mut().zip(0..).for_each(|(event, index)| event.index = index);
+        events
     }
 
     /// Spreads the load over 30 s, and marks the operations after it as final. A run does not mark transactions.
@@ -73,24 +88,36 @@ impl LossyServer {
         self.crashes.iter().map(kill).collect()
     }
 
-    fn write(self, history: HistoryBuilder, key: u64, value: u64) -> HistoryBuilder {
+    fn write(self, history: HistoryBuilder, key: u64, value: u64, log: &[(u64, u64)]) -> HistoryBuilder {
         match self.model {
             "list-append" => {
                 transaction(history, json!([["append", key, value]]), json!([["append", key, value]]))
             }
+            "rw-register" => transaction(
+                history,
+                json!([["r", key, null], ["w", key, value]]),
+                json!([["r", key, values(key, log).last()], ["w", key, value]]),
+            ),
             "set" => history.on(format!("k{key}").as_str()).invoke(0, "add", value).ok(0, value),
             _ => history.on(format!("k{key}").as_str()).write(0, value),
         }
     }
 
     fn read(self, history: HistoryBuilder, key: u64, log: &[(u64, u64)]) -> HistoryBuilder {
-        let values = Vec::from_iter(log.iter().filter(|(of, _)| *of == key).map(|(_, value)| *value));
+        let values = values(key, log);
         match self.model {
             "list-append" => transaction(history, json!([["r", key, null]]), json!([["r", key, values]])),
+            "rw-register" => {
+                transaction(history, json!([["r", key, null]]), json!([["r", key, values.last()]]))
+            }
             "set" => history.on(format!("k{key}").as_str()).read(0, values),
             _ => history.on(format!("k{key}").as_str()).read(0, json!(values.last())),
         }
     }
+}
+
+fn values(key: u64, log: &[(u64, u64)]) -> Vec<u64> {
+    log.iter().filter(|(of, _)| *of == key).map(|(_, value)| *value).collect()
 }
 
 fn transaction(history: HistoryBuilder, request: Value, result: Value) -> HistoryBuilder {
