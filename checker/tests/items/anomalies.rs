@@ -243,6 +243,26 @@ fn stale_read_one_read_misses_a_value_on_which_a_condition_then_holds() {
 }
 
 #[test]
+fn lost_write_explains_the_rejections_that_the_write_caused() {
+    let reject = |history: HistoryBuilder, old: Option<i32>| {
+        history.invoke(1, "cas", json!([old, 7])).condition_failed(1)
+    };
+    let names = |history| Vec::from_iter(check(history).1.anomalies().into_iter().map(|found| found.kind));
+    for old in [None, Some(1)] {
+        let start = || old.into_iter().fold(new(), |history, old| history.write(0, old));
+        let lose = |history: HistoryBuilder| (0..3).fold(history, |history, _| history.read(2, json!(old)));
+
+        assert_eq!(names(lose(reject(start().write(0, 2), old))), ["lost-write"], "{old:?}");
+        for wrong in [lose(reject(start(), old).write(0, 2)), lose(reject(lose(start().write(0, 2)), old))] {
+            let mut names = names(wrong);
+            names.sort();
+            names.dedup();
+            assert_eq!(names, ["condition-failed-though-it-held", "lost-write"], "{old:?}");
+        }
+    }
+}
+
+#[test]
 fn phantom_value_nobody_wrote_it() {
     let found = anomaly(new().write(0, 1).read(1, 7));
     assert_eq!((found.kind.as_str(), found.ops.as_slice()), ("phantom-value", [2].as_slice()));

@@ -23,7 +23,7 @@ use crate::collections::ids::Id;
 use crate::collections::index_sort::IndexSort;
 use crate::history::Moment;
 use crate::linearizability::general::{Answer, END, Limits};
-use crate::linearizability::register::object::{Entry, Object};
+use crate::linearizability::register::object::{Action, Entry, Object};
 use crate::linearizability::register::solve::{Engine, Solution};
 use crate::specification::register::Symbol;
 
@@ -41,6 +41,9 @@ const ROUNDS: usize = 4;
 
 /// How many operations near the violation are tried singly and in pairs.
 const NEAREST: usize = 12;
+
+/// How many of the latest operations with another value are tried in place of a rejection.
+const STAND_INS: usize = 4;
 
 /// The minimum budget for finding a smaller certificate, in steps.
 const LEAST_EXTRA: u64 = 200_000;
@@ -69,7 +72,8 @@ pub(crate) fn find(
     let found = search.minimiser.core(&enough);
     search.minimiser.afford(solution.steps.max(LEAST_EXTRA));
     let smallest = search.smaller(at, &enough, found);
-    (smallest, search.minimiser.steps())
+    let direct = search.without_rejection(&smallest);
+    (direct.unwrap_or(smallest), search.minimiser.steps())
 }
 
 /// A deterministic permutation of the entries for each round.
@@ -106,6 +110,30 @@ impl<P: FnMut(&[usize], Limits) -> (Answer, u64)> Search<'_, '_, P> {
             }
         }
         best
+    }
+
+    /// A certificate in which a write or a read takes the place of the rejection in `found` that has no old image. Such a rejection
+    /// may be right, and only show that another value was stored, which the response that knows that value shows better.
+    fn without_rejection(&mut self, found: &Core) -> Option<Core> {
+        let entries = &self.object.entries;
+        let (rejection, required) = found.members.iter().find_map(|&at| match entries[at].action {
+            Action::Refused { old, met: None, .. } => Some((at, old)),
+            _ => None,
+        })?;
+        let has_other_value = |&at: &usize| {
+            let Entry { action, ret, .. } = entries[at];
+            ret.is_some() && action.wrote().or(action.saw()).is_some_and(|value| value != required)
+        };
+
+        let begun = entries.partition_point(|entry| Some(entry.call) < entries[rejection].ret);
+        (0..begun).rev().filter(has_other_value).take(STAND_INS).find_map(|stand_in| {
+            let others = found.members.iter().copied().filter(|&at| at != rejection && at != stand_in);
+            let members = Vec::from_iter(others.chain([stand_in]));
+            self.minimiser
+                .proves(&members)
+                .then(|| self.minimiser.core(&members))
+                .filter(|core| core.irreducible)
+        })
     }
 
     /// A certificate of one or two operations, chosen from those near `at` and the first few of `enough`. Pairs are tried

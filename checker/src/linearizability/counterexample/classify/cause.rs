@@ -76,6 +76,21 @@ impl Classifier<'_, '_> {
         !was_replaced && writes.any(|other| other.saw().is_some() && write.precedes(other))
     }
 
+    /// The rejections without an old image that required the old value while the undone writes may have been in force. Like the reads
+    /// of those writes, they were right, and would look wrong once the writes no longer count.
+    fn rejections_by(&self, undone: &Reversion) -> Vec<usize> {
+        let Reversion { back, writes, missed, .. } = undone;
+        let first_call = writes.iter().chain([&back.newer]).map(|&at| self.entry(at).call).min();
+        let undone_by = missed.iter().chain([&back.seer]).filter_map(|&at| self.entry(at).ret).min();
+        let is_explained = |&at: &usize| {
+            let entry = self.entry(at);
+            matches!(entry.action, Action::Refused { old, met: None, .. } if old == back.old)
+                && first_call < entry.ret
+                && Some(entry.call) < undone_by
+        };
+        self.positions().filter(is_explained).collect()
+    }
+
     /// Returns the observations to exclude together with the denied one, because the same cause explains them, and the
     /// number of wrong responses.
     pub(super) fn explained(&self, shape: &Shape) -> (Vec<Denied>, usize) {
@@ -88,7 +103,11 @@ impl Classifier<'_, '_> {
             Shape::Stale(ref stale) => (each(&stale.reads, Facet::Reads), stale.reads.len()),
             Shape::Reversion(Reversion { failed: Some(_), ref missed, .. }) => (Vec::new(), missed.len()),
             Shape::Reversion(ref undone) => {
-                let all = [each(&undone.writes, Facet::Acknowledgements), each(&undone.reads, Facet::Reads)];
+                let all = [
+                    each(&undone.writes, Facet::Acknowledgements),
+                    each(&undone.reads, Facet::Reads),
+                    each(&self.rejections_by(undone), Facet::Conditions),
+                ];
                 (all.concat(), undone.missed.len())
             }
             Shape::Unwritten(Unwritten { seer, root, origin }) if self.writers(root).next().is_none() => {
