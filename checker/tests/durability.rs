@@ -193,7 +193,9 @@ fn a_transaction_that_reads_and_then_appends_shows_only_the_earlier_loss() {
 fn each_lost_write_of_a_register_shows_at_the_read_that_goes_back_for_good() {
     let write = |old: Option<u64>, new: u64| json!([["r", "x", old], ["w", "x", new]]);
     let read = |value: Option<u64>| read_of(&json!(value));
-    let written = Story::default().ok(1, "n1", "txn", &write(None, 1)).ok(1, "n1", "txn", &write(Some(1), 2));
+    // A write that timed out is not among the lost ones, and hides none.
+    let written = Story::default().op(1, "n1", "txn", "info", &write(None, 9));
+    let written = written.ok(1, "n1", "txn", &write(None, 1)).ok(1, "n1", "txn", &write(Some(1), 2));
     let written = written.ok(1, "n1", "txn", &read(Some(2))).ok(2, "n1", "txn", &write(Some(2), 3));
     let written = written.ok(2, "n1", "txn", &json!([["r", "x", 3], ["w", "y", 1]]));
     let written = written.fault(3, "kill").fault(3, "start");

@@ -1,14 +1,14 @@
 //! Finds when a list or a register lost the writes that its final read lacks, so that a baseline can tell one crash from many.
 //!
 //! Writes are only counted, because reads may be abbreviated. A read *shows* one write for each element of a list. The value of a
-//! register shows its own write and all earlier ones. A read *lacks* as many writes as were acknowledged before it, less those that it shows.
+//! register shows the acknowledged writes up to its own. A read *lacks* as many writes as were acknowledged before it, less those that it shows.
 //!
 //! A read of the load may lack writes only because it lags, even if a crash destroys them later. So it dates a loss only if all later
 //! reads lack as many, and one of these holds:
 //!
 //! - Its node showed more writes before a fault. Transactions that write are compared only with each other, because a server may
 //!   answer the others from a replica.
-//! - It shows fewer writes than preceded its latest one through the same node.
+//! - Its list has fewer elements than were appended before its last one, through the same node.
 
 use rustc_hash::FxHashMap;
 use serde_json::Value;
@@ -67,6 +67,8 @@ struct Writes<'s, 'o, 'h> {
     all: Vec<Write<'o, 'h>>,
     /// For each value, its last position in `all`.
     positions: FxHashMap<&'h Value, usize>,
+    /// For each position in `all`, the acknowledged writes up to it.
+    acknowledged: Vec<u64>,
     /// For each node, the sorted positions in the history of its acknowledgements.
     acknowledgements: FxHashMap<Option<&'h str>, Vec<usize>>,
 }
@@ -78,13 +80,18 @@ impl<'s, 'o, 'h> Writes<'s, 'o, 'h> {
             Kind::Registers { .. } => registers::writes(subject),
             Kind::Accounts => Vec::new(),
         };
+        let (mut acknowledged, mut count) = (Vec::new(), 0);
         let mut acknowledgements: FxHashMap<_, Vec<_>> = FxHashMap::default();
-        for (write, _) in all.iter().filter(|(write, _)| write.outcome() == Outcome::Ok) {
-            acknowledgements.entry(write.node()).or_default().extend(write.ret);
+        for (write, _) in &all {
+            if write.outcome() == Outcome::Ok {
+                acknowledgements.entry(write.node()).or_default().extend(write.ret);
+                count += 1;
+            }
+            acknowledged.push(count);
         }
         acknowledgements.values_mut().for_each(|ends| ends.sort_unstable());
         let positions = all.iter().map(|(_, value)| *value).zip(0..).collect();
-        Self { subject, kind, all, positions, acknowledgements }
+        Self { subject, kind, all, positions, acknowledged, acknowledgements }
     }
 
     /// The position in `all` of the write that a list ends with, or that a register has.
@@ -100,7 +107,7 @@ impl<'s, 'o, 'h> Writes<'s, 'o, 'h> {
     fn shown_by(&self, read: &Operation<'h>) -> u64 {
         match self.kind {
             Kind::Lists => lists::length(self.subject.shown(read)),
-            _ => self.latest_in(read).map_or(0, |position| position as u64 + 1),
+            _ => self.latest_in(read).map_or(0, |position| self.acknowledged[position]),
         }
     }
 
@@ -109,9 +116,12 @@ impl<'s, 'o, 'h> Writes<'s, 'o, 'h> {
         due.saturating_sub(self.shown_by(read))
     }
 
-    /// How many writes `read` lacks although it shows a later one through the same node.
+    /// How many appends `read` lacks although it shows a later one through the same node. The value of a register tells no such thing.
     fn bypassed_in(&self, read: &Operation<'h>) -> u64 {
-        let latest = self.latest_in(read).map(|position| self.all[position].0);
+        let latest = self
+            .latest_in(read)
+            .filter(|_| matches!(self.kind, Kind::Lists))
+            .map(|position| self.all[position].0);
         let due =
             latest.and_then(|write| Some(count_before(self.acknowledgements.get(&write.node())?, write) + 1));
         due.unwrap_or(0).saturating_sub(self.shown_by(read))
