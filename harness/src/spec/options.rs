@@ -330,8 +330,8 @@ pub(crate) struct TestOptions {
     /// Deadline for serving requests again after faults are healed [default: 60s, or three times a cluster file's `failover` if
     /// that is more; 10s for the bundled store]
     ///
-    /// Under a consistency model without real time, replicas get as long again to show the last writes, and a lone node by default 10 s. If they may only be slow,
-    /// lagging for longer is a violation only if you set this option.
+    /// Under a consistency model without real time, replicas get as long again to show the last writes. If they may only be slow,
+    /// lagging for longer is a violation only if you set this option. Under an eventual model, a lone node gets 10 s by default.
     #[arg(long, value_parser = duration, value_name = "TIME")]
     #[arg(help_heading = VERDICT, hide_short_help = true)]
     pub(crate) recovery: Option<Duration>,
