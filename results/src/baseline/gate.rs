@@ -166,7 +166,9 @@ impl Gate {
         changes.lost_features = self.changed_features(features, true, FeatureStatus::Missing);
         changes.undecided_features = self.changed_features(features, true, FeatureStatus::Undecided);
         changes.gained_features = self.changed_features(features, false, FeatureStatus::Supported);
-        changes.new.retain(|change| !is_permitted_anomaly(&change.name, evaluation, permits));
+        for list in [&mut changes.new, &mut changes.undecided_rises, &mut changes.possible_rises] {
+            list.retain(|change| !is_permitted_anomaly(&change.name, evaluation, permits));
+        }
 
         for case in case_outcomes(evaluation) {
             let comparable = revision::as_recorded(&self.record, case);

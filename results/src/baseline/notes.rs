@@ -115,10 +115,11 @@ fn next_steps(run: &Changes, is_worse: bool) -> Vec<Note> {
             "to accept that a feature stays undecided, delete its entry from the baseline",
         ));
     }
-    if !run.undecided_rises.is_empty() {
-        notes.push(Note::plain(
-            "writes from before several faults are lost; run other seeds to see whether that is rare",
-        ));
+    for rise in &run.undecided_rises {
+        let (name, workload) = (&rise.name, &run.workload);
+        notes.push(Note::plain(format!(
+            "one fault or many may have caused the rise of {name} in {workload}; run other seeds to see whether it is rare"
+        )));
     }
     notes
 }

@@ -170,7 +170,7 @@ impl Part {
         let share = self.operations as f64 / (self.operations as f64 + before.operations as f64);
         if self.blamed.is_significant(share, before) {
             Significance::Significant
-        } else if self.earliest.is_significant(share, before) && !self.blamed.load_shows_one(before) {
+        } else if self.earliest.is_significant(share, before) && !self.earliest.points_to_one_fault(before) {
             Significance::Undecided
         } else {
             Significance::Chance
@@ -312,7 +312,9 @@ mod tests {
         for (what, shown, expected) in [
             ("the load shows nothing unusual", in_load(2), Undecided),
             ("it shows one crash", [in_load(2), vec![at(26 * SECOND, 10)]].concat(), Chance),
-            ("it shows three", [in_load(2), in_load(10)[6..].to_vec()].concat(), Undecided),
+            ("one more finding is noise", [in_load(2), vec![at(26 * SECOND, 1)]].concat(), Undecided),
+            ("the crash precedes lost writes", [in_load(2), vec![at(5 * SECOND, 10)]].concat(), Undecided),
+            ("it shows two", [in_load(2), vec![at(8 * SECOND, 5), at(26 * SECOND, 40)]].concat(), Undecided),
             ("it shows all", in_load(12), Significant),
         ] {
             let wiped = [shown, spread(2_600, 0..26, |_| 31 * SECOND)].concat();

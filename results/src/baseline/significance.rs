@@ -6,8 +6,11 @@
 use std::cmp::Reverse;
 
 use super::frequency::Tally;
-use super::incidents::{CHANCE_MAX, Incident, Incidents, chance};
+use super::incidents::{CHANCE_MAX, FACTOR, Incident, Incidents, chance};
 use super::timeline::{Load, Timeline};
+
+/// An incident is clearly larger than those recorded if it is this many times as large. One more finding is only noise.
+const CLEAR_FACTOR: u64 = 3;
 
 /// What a large rise proves, the worst first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -23,6 +26,7 @@ pub(super) enum Significance {
 /// The incidents in one part of a run.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Evidence {
+    /// In order of time.
     pub(super) incidents: Vec<Incident>,
     is_lasting: bool,
 }
@@ -45,11 +49,16 @@ impl Evidence {
         self.is_lasting && self.chance(share, before) < CHANCE_MAX
     }
 
-    /// Whether one incident has most of what the load showed beyond the recorded sizes.
-    pub(super) fn load_shows_one(&self, before: &Tally) -> bool {
-        let excess =
-            self.incidents.iter().map(|incident| incident.in_load.saturating_sub(before.largest_in_load));
-        2 * excess.clone().max().unwrap_or(0) > excess.sum()
+    /// Whether the load points to one fault: it showed clearly more than was recorded in that incident, and in no other. No later
+    /// incident is far larger than the recorded ones, since that fault cannot have caused it.
+    pub(super) fn points_to_one_fault(&self, before: &Tally) -> bool {
+        let is_clear =
+            |at: &usize| self.incidents[*at].in_load / CLEAR_FACTOR >= before.largest_in_load.max(1);
+        let is_usual = |later: &Incident| (later.findings as f64) < FACTOR * before.largest.max(1) as f64;
+        match Vec::from_iter((0..self.incidents.len()).filter(is_clear))[..] {
+            [one] => self.incidents[one + 1..].iter().all(is_usual),
+            _ => false,
+        }
     }
 
     /// The probability that an unchanged system has so many incidents or, if that is lower, such large ones.

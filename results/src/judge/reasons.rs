@@ -108,6 +108,7 @@ impl Judgement<'_> {
         reasons.extend(of_run);
         reasons.extend(grounds.others.iter().cloned());
         reasons.extend(self.run_checks.undecided());
+        reasons.extend(changes.into_iter().flat_map(undecided_rises));
 
         // Gaps in coverage matter only if this workload found nothing, and if the run was not prevented or interrupted.
         let is_own_violation = |one: &Reason| one.verdict == Verdict::Violation && one.workload.is_none();
@@ -120,7 +121,6 @@ impl Judgement<'_> {
             reasons.extend(changes.and_then(gap_of_baseline));
             reasons.extend(changes.and_then(incomparable_cases));
             reasons.extend(changes.and_then(undecided_features));
-            reasons.extend(changes.into_iter().flat_map(undecided_rises));
             reasons.extend(run.into_iter().flat_map(|run| self.gaps_of_run(run)).map(vacuous));
             reasons.extend(grounds.gaps.iter().cloned());
         }

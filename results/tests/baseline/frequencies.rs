@@ -145,10 +145,10 @@ fn served(server: LossyServer, promise: &str) -> Run {
     checked_with(&options(server.model, promise), Some(LOAD_NS), &server.history(), server.faults())
 }
 
-/// The known anomalies of `now` whose rise fails the gate, and those whose rise may be chance.
-fn rises(before: &Run, now: &Run) -> [Vec<String>; 2] {
+/// The known anomalies of `now` whose rise fails the gate, is undecided, and may be chance.
+fn rises(before: &Run, now: &Run) -> [Vec<String>; 3] {
     let changes = gate(before, now.clone(), &[]).baseline.unwrap();
-    [changes.new, changes.possible_rises].map(|list| {
+    [changes.new, changes.undecided_rises, changes.possible_rises].map(|list| {
         list.into_iter().filter(|change| change.rise.is_some()).map(|one| one.to_string()).collect()
     })
 }
@@ -159,11 +159,11 @@ fn one_crash_that_loses_everything_may_be_chance() {
         // The first crash loses the last writes of some keys, so that registers have known losses too.
         let usual = LossyServer { crashes: &[1_000, 2_100, 2_900], ..LossyServer::new(model) };
         for wipes in [&[2_100], &[2_900]] {
-            let [failing, possible] =
+            let [failing, undecided, possible] =
                 rises(&served(usual, promise), &served(LossyServer { wipes, ..usual }, promise));
             assert!(
-                failing.is_empty() && !possible.is_empty(),
-                "{model}, {promise}, {wipes:?}: {failing:?}, {possible:?}"
+                failing.is_empty() && undecided.is_empty() && !possible.is_empty(),
+                "{model}, {promise}, {wipes:?}: {failing:?}, {undecided:?}, {possible:?}"
             );
         }
     }
@@ -205,7 +205,7 @@ fn crashes_that_lose_everything_do_not_hide_dropped_writes() {
     for (model, promise) in MODELS {
         let usual =
             LossyServer { crashes: &CRASHES, wipes: &CRASHES, drops_every: 499, ..LossyServer::new(model) };
-        let [failing, _] =
+        let [failing, ..] =
             rises(&served(usual, promise), &served(LossyServer { drops_every: 7, ..usual }, promise));
         assert!(
             failing.iter().any(|rise| rise.contains("without faults")),
@@ -256,7 +256,7 @@ fn reads_of_the_load_tell_which_crash_lost_an_append() {
         with_durability(server, |_| Evaluation::default())
     };
     assert_only_the_rise_fails(&run(&[]), &run(&MANY_CRASHES));
-    assert_eq!(rises(&run(&[]), &run(&MANY_CRASHES[13..])).map(|rises| rises.len()), [0, 1]);
+    assert_eq!(rises(&run(&[]), &run(&MANY_CRASHES[13..])).map(|rises| rises.len()), [0, 0, 1]);
 }
 
 #[test]
@@ -278,11 +278,9 @@ fn reads_that_lag_do_not_split_the_losses_of_one_crash() {
             LossyServer { crashes: &MANY_CRASHES, key_lifetime, lag, ..LossyServer::new("list-append") };
         let [before, now] = [&[][..], &MANY_CRASHES[13..]]
             .map(|wipes| with_durability(LossyServer { wipes, ..usual }, |_| Evaluation::default()));
-        let changes = gate(&before, now, &[]).baseline.unwrap();
         // The reads of such short lists lag too much to show any element.
         let expected = if (key_lifetime, lag) == (24, 6) { [0, 1, 0] } else { [0, 0, 1] };
-        let lists = [changes.new, changes.undecided_rises, changes.possible_rises];
-        assert_eq!(lists.map(|list| list.len()), expected, "{key_lifetime}, {lag}");
+        assert_eq!(rises(&before, &now).map(|rises| rises.len()), expected, "{key_lifetime}, {lag}");
     }
 }
 
@@ -296,7 +294,7 @@ fn reads_of_the_load_tell_which_crash_lost_a_register() {
             LossyServer { crashes: &CRASHES, key_lifetime: 40, lag, ..LossyServer::new("rw-register") };
         let run = |wipes| with_durability(LossyServer { wipes, ..usual }, |_| Evaluation::default());
         assert_only_the_rise_fails(&run(&[]), &run(&CRASHES));
-        assert_eq!(rises(&run(&[]), &run(&CRASHES[13..])).map(|rises| rises.len()), [0, 1], "{lag}");
+        assert_eq!(rises(&run(&[]), &run(&CRASHES[13..])).map(|rises| rises.len()), [0, 0, 1], "{lag}");
     }
 }
 
@@ -312,6 +310,10 @@ fn a_gate_is_undecided_if_no_read_tells_one_crash_from_many() {
         assert!(reason.contains("one fault or many caused the rise in lost-write: 1\u{202f}3"), "{reason}");
         assert_eq!(gate(&run(wipes), run(wipes), &[]).verdict, Pass);
     }
+
+    let mut allowing = run(&MANY_CRASHES);
+    allowing.expectations.allow.push("lost-write".to_owned());
+    assert_eq!(gate(&run(&[]), allowing, &[]).verdict, Pass);
 }
 
 #[test]
@@ -331,7 +333,7 @@ fn elements_that_one_crash_takes_from_queues_are_one_incident_however_late_that_
         let server = LossyServer { crashes: &CRASHES, ..LossyServer::new("queue") };
         checked(server.model, "linearizable", &LossyServer::timed(history), server.faults())
     };
-    assert_eq!(rises(&run(100), &run(1)).map(|rises| rises.len()), [0, 1]);
+    assert_eq!(rises(&run(100), &run(1)).map(|rises| rises.len()), [0, 0, 1]);
 }
 
 #[test]
@@ -346,16 +348,16 @@ fn every_crash_that_empties_lists_counts_beside_the_isolation_check() {
         with_durability(server, |history| evaluate(history, &options("list-append", "serializable")).unwrap())
     };
     let usual = run(&[]);
-    let [failing, _] = rises(&usual, &run(&MANY_CRASHES));
+    let [failing, ..] = rises(&usual, &run(&MANY_CRASHES));
     assert!(failing.iter().any(|rise| rise.starts_with("lost-write")), "{failing:?}");
-    assert_eq!(rises(&usual, &run(&MANY_CRASHES[13..]))[0], [""; 0]);
+    assert_eq!(rises(&usual, &run(&MANY_CRASHES[13..])).map(|rises| rises.len()), [0, 0, 1]);
 }
 
 #[test]
 fn a_rise_on_keys_that_last_the_whole_run_fails() {
     for (model, promise) in MODELS {
         let usual = LossyServer { drops_every: 43, key_lifetime: u64::MAX, ..LossyServer::new(model) };
-        let [failing, _] =
+        let [failing, ..] =
             rises(&served(usual, promise), &served(LossyServer { drops_every: 3, ..usual }, promise));
         assert!(!failing.is_empty(), "{model}, {promise}");
     }
@@ -402,8 +404,7 @@ fn ids_under_crashes(mut id: impl FnMut(u64, u64) -> u64) -> Run {
 fn each_reset_of_a_generator_is_one_incident() {
     let resets =
         |at: &'static [u64]| ids_under_crashes(|nth, last| if at.contains(&nth) { 0 } else { last + 1 });
-    let [failing, possible] = rises(&resets(&[2_700]), &resets(&[300, 900, 1_800]));
-    assert!(failing.is_empty() && possible.is_empty(), "{failing:?}, {possible:?}");
+    assert_eq!(rises(&resets(&[2_700]), &resets(&[300, 900, 1_800])).concat(), [""; 0]);
 }
 
 #[test]

@@ -58,6 +58,7 @@ fn outcome(results: &Results, check: &Report) -> String {
     let excuse = match &results.baseline {
         // A case or a feature of `api` can fail the comparison with the baseline even if all findings are allowed.
         Some(changes) if changes.is_worse() || changes.incomparable_cases().next().is_some() => "",
+        Some(changes) if !changes.undecided_rises.is_empty() => "",
         Some(_) => ", without failing the gate",
         None => ", as allowed",
     };

@@ -49,6 +49,9 @@ pub(super) fn of(contents: &Contents<'_>) -> String {
         }
         Some(Verdict::Pass) => passed(contents, &promised),
         Some(Verdict::Violation) => violated(contents, &promised),
+        Some(Verdict::Unknown) if has_undecided_rise(contents) => {
+            "A known anomaly was far more frequent than in the baseline, and the run cannot tell whether by chance.".to_owned()
+        }
         Some(Verdict::Unknown) => "A check could not decide whether the history is valid.".to_owned(),
         Some(Verdict::Vacuous) => "Too little was tested for a pass.".to_owned(),
         Some(Verdict::Environment) => "A problem of the environment prevented the test.".to_owned(),
@@ -64,6 +67,11 @@ fn culprit(results: &Results) -> Option<&Companion> {
     let first = results.reasons.iter().find(|reason| reason.verdict == Verdict::Violation);
     let name = first.filter(|_| results.verdict == Verdict::Violation)?.workload.as_ref()?;
     results.companions.iter().find(|companion| companion.workload == *name)
+}
+
+fn has_undecided_rise(contents: &Contents<'_>) -> bool {
+    let all = contents.results.iter().flat_map(Results::of_each_workload);
+    all.flat_map(|results| &results.baseline).any(|changes| !changes.undecided_rises.is_empty())
 }
 
 fn lacks_workload(contents: &Contents<'_>) -> bool {
