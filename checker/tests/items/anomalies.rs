@@ -253,7 +253,16 @@ fn lost_write_explains_the_rejections_that_the_write_caused() {
         let lose = |history: HistoryBuilder| (0..3).fold(history, |history, _| history.read(2, json!(old)));
 
         assert_eq!(names(lose(reject(start().write(0, 2), old))), ["lost-write"], "{old:?}");
-        for wrong in [lose(reject(start(), old).write(0, 2)), lose(reject(lose(start().write(0, 2)), old))] {
+        let timed_out = start().invoke(3, "write", 2).info(3);
+        assert_eq!(names(lose(reject(timed_out, old).read(2, 2))), ["lost-write"], "{old:?}");
+
+        let stalled =
+            reject(start().invoke(0, "write", 2).read(2, json!(old)), old).read(2, json!(old)).ok(0, 2);
+        for wrong in [
+            lose(stalled),
+            lose(reject(start(), old).write(0, 2)),
+            lose(reject(lose(start().write(0, 2)), old)),
+        ] {
             let mut names = names(wrong);
             names.sort();
             names.dedup();

@@ -6,10 +6,10 @@
 use std::collections::BTreeSet;
 use std::hash::{DefaultHasher, Hash, Hasher};
 
-use growler_checker::finding::Finding;
+use growler_checker::finding::{Facts, Finding};
 use growler_checker::history::{Operation, Outcome};
 use growler_checker::verdict::collector::KEPT as FINDINGS_KEPT;
-use growler_checker::verdict::{Facet, Report};
+use growler_checker::verdict::{Dropped, Facet, Report};
 use growler_plan::{FaultEntry, TOLD};
 
 use super::finding_context::SOON_NS;
@@ -90,7 +90,12 @@ fn wrong_responses(contents: &Contents<'_>, findings: &[&Finding]) -> Option<(BT
             indexes.extend(details.wrong);
             continue;
         }
-        let excluded = finding.anomaly.dropped.iter().filter(|one| one.facet != Facet::Acknowledgements);
+        // A register's lost write also excludes the responses that saw it, which were right.
+        let is_write = |one: &Dropped| one.facet == Facet::Acknowledgements;
+        if matches!(finding.facts, Facts::Register(_)) && finding.anomaly.dropped.iter().any(is_write) {
+            return None;
+        }
+        let excluded = finding.anomaly.dropped.iter().filter(|one| !is_write(one));
         let all: Vec<u64> = excluded.map(|one| one.op).collect::<Option<_>>()?;
         indexes.extend(Some(all).filter(|all| all.len() as u64 == finding.count)?);
     }

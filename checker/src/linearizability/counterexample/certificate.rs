@@ -15,7 +15,7 @@
 //!
 //! An irreducible set need not be a smallest one. So, with as many steps as the check took, the search also tries each
 //! nearby operation, each pair of them (a violation that two operations prove should not be reported with three) and,
-//! while the certificate is large, other orders of removal.
+//! while the certificate is large, other orders of removal. Last, it tries to do without a rejection that has no old image.
 
 use super::minimise::{Core, Minimiser};
 use super::weaken::Weakening;
@@ -42,7 +42,7 @@ const ROUNDS: usize = 4;
 /// How many operations near the violation are tried singly and in pairs.
 const NEAREST: usize = 12;
 
-/// How many of the latest operations with another value are tried in place of a rejection.
+/// How many operations with another value are tried in place of a rejection, on each side of it.
 const STAND_INS: usize = 4;
 
 /// The minimum budget for finding a smaller certificate, in steps.
@@ -126,7 +126,8 @@ impl<P: FnMut(&[usize], Limits) -> (Answer, u64)> Search<'_, '_, P> {
         };
 
         let begun = entries.partition_point(|entry| Some(entry.call) < entries[rejection].ret);
-        (0..begun).rev().filter(has_other_value).take(STAND_INS).find_map(|stand_in| {
+        let earlier = (0..begun).rev().filter(has_other_value).take(STAND_INS);
+        earlier.chain((begun..entries.len()).filter(has_other_value).take(STAND_INS)).find_map(|stand_in| {
             let others = found.members.iter().copied().filter(|&at| at != rejection && at != stand_in);
             let members = Vec::from_iter(others.chain([stand_in]));
             self.minimiser

@@ -80,12 +80,24 @@ impl Classifier<'_, '_> {
     /// of those writes, they were right, and would look wrong once the writes no longer count.
     fn rejections_by(&self, undone: &Reversion) -> Vec<usize> {
         let Reversion { back, writes, missed, .. } = undone;
-        let first_call = writes.iter().chain([&back.newer]).map(|&at| self.entry(at).call).min();
+        let newer = writes
+            .iter()
+            .copied()
+            .chain([back.newer])
+            .chain(self.only_writer(back.new))
+            .map(|at| self.entry(at));
+        let in_force_by = newer.clone().filter_map(|entry| entry.ret).min();
+        let saw_old = self
+            .object
+            .entries
+            .iter()
+            .filter(|entry| entry.saw() == Some(back.old) && Some(entry.call) < in_force_by);
+        let in_force_from = newer.map(|entry| entry.call).min().max(saw_old.map(|entry| entry.call).max());
         let undone_by = missed.iter().chain([&back.seer]).filter_map(|&at| self.entry(at).ret).min();
         let is_explained = |&at: &usize| {
             let entry = self.entry(at);
             matches!(entry.action, Action::Refused { old, met: None, .. } if old == back.old)
-                && first_call < entry.ret
+                && in_force_from < entry.ret
                 && Some(entry.call) < undone_by
         };
         self.positions().filter(is_explained).collect()
