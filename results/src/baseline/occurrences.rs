@@ -313,6 +313,11 @@ mod tests {
             ("the load shows nothing unusual", in_load(2), Undecided),
             ("it shows one crash", [in_load(2), vec![at(26 * SECOND, 10)]].concat(), Chance),
             ("one more finding is noise", [in_load(2), vec![at(26 * SECOND, 1)]].concat(), Undecided),
+            (
+                "so it is beside another",
+                [in_load(2), vec![at(8 * SECOND, 3), at(26 * SECOND, 4)]].concat(),
+                Undecided,
+            ),
             ("the crash precedes lost writes", [in_load(2), vec![at(5 * SECOND, 10)]].concat(), Undecided),
             ("it shows two", [in_load(2), vec![at(8 * SECOND, 5), at(26 * SECOND, 40)]].concat(), Undecided),
             ("it shows all", in_load(12), Significant),

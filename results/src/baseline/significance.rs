@@ -9,7 +9,7 @@ use super::frequency::Tally;
 use super::incidents::{CHANCE_MAX, FACTOR, Incident, Incidents, chance};
 use super::timeline::{Load, Timeline};
 
-/// An incident is clearly larger than those recorded if it is this many times as large. One more finding is only noise.
+/// An incident is clearly larger than another if it is this many times as large. One more finding is only noise.
 const CLEAR_FACTOR: u64 = 3;
 
 /// What a large rise proves, the worst first.
@@ -49,16 +49,18 @@ impl Evidence {
         self.is_lasting && self.chance(share, before) < CHANCE_MAX
     }
 
-    /// Whether the load points to one fault: it showed clearly more than was recorded in that incident, and in no other. No later
-    /// incident is far larger than the recorded ones, since that fault cannot have caused it.
+    /// Whether the load points to one fault. It showed clearly more of that incident than of any other in either run, and of no other
+    /// clearly more than was recorded. No later incident is far larger than the recorded ones, since that fault cannot have caused it.
     pub(super) fn points_to_one_fault(&self, before: &Tally) -> bool {
-        let is_clear =
-            |at: &usize| self.incidents[*at].in_load / CLEAR_FACTOR >= before.largest_in_load.max(1);
+        let mut shown = Vec::from_iter(self.incidents.iter().map(|incident| incident.in_load).zip(0..));
+        shown.sort_unstable();
+        let Some((most, position)) = shown.pop() else { return false };
+        let (second, recorded) = (shown.last().map_or(0, |(size, _)| *size), before.largest_in_load.max(1));
         let is_usual = |later: &Incident| (later.findings as f64) < FACTOR * before.largest.max(1) as f64;
-        match Vec::from_iter((0..self.incidents.len()).filter(is_clear))[..] {
-            [one] => self.incidents[one + 1..].iter().all(is_usual),
-            _ => false,
-        }
+
+        most / CLEAR_FACTOR >= second.max(recorded)
+            && second / CLEAR_FACTOR < recorded
+            && self.incidents.iter().skip(position + 1).all(is_usual)
     }
 
     /// The probability that an unchanged system has so many incidents or, if that is lower, such large ones.
