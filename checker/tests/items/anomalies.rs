@@ -253,6 +253,8 @@ fn lost_write_explains_the_rejections_that_the_write_caused() {
         let lose = |history: HistoryBuilder| (0..3).fold(history, |history, _| history.read(2, json!(old)));
 
         assert_eq!(names(lose(reject(start().write(0, 2), old))), ["lost-write"], "{old:?}");
+        let twice = lose(reject(lose(reject(start().write(0, 2), old)).write(0, 3), old));
+        assert!(names(twice).iter().all(|name| name == "lost-write"), "{old:?}");
         let timed_out = start().invoke(3, "write", 2).info(3);
         assert_eq!(names(lose(reject(timed_out, old).read(2, 2))), ["lost-write"], "{old:?}");
 

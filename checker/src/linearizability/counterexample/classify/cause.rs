@@ -76,31 +76,27 @@ impl Classifier<'_, '_> {
         !was_replaced && writes.any(|other| other.saw().is_some() && write.precedes(other))
     }
 
-    /// The rejections without an old image that required the old value while the undone writes may have been in force. Like the reads
-    /// of those writes, they were right, and would look wrong once the writes no longer count.
-    fn rejections_by(&self, undone: &Reversion) -> Vec<usize> {
-        let Reversion { back, writes, missed, .. } = undone;
-        let newer = writes
-            .iter()
-            .copied()
-            .chain([back.newer])
-            .chain(self.only_writer(back.new))
-            .map(|at| self.entry(at));
-        let in_force_by = newer.clone().filter_map(|entry| entry.ret).min();
-        let saw_old = self
-            .object
-            .entries
-            .iter()
-            .filter(|entry| entry.saw() == Some(back.old) && Some(entry.call) < in_force_by);
-        let in_force_from = newer.map(|entry| entry.call).min().max(saw_old.map(|entry| entry.call).max());
-        let undone_by = missed.iter().chain([&back.seer]).filter_map(|&at| self.entry(at).ret).min();
-        let is_explained = |&at: &usize| {
-            let entry = self.entry(at);
-            matches!(entry.action, Action::Refused { old, met: None, .. } if old == back.old)
-                && in_force_from < entry.ret
-                && Some(entry.call) < undone_by
+    /// The rejections without an old image that required the old value while an undone write may have been in force: no response saw
+    /// the old value between the two. Like the reads of those writes, they were right, and would look wrong once the writes no longer count.
+    fn rejections_by(&self, Reversion { back, writes, .. }: &Reversion) -> Vec<usize> {
+        let mut newer =
+            Vec::from_iter(writes.iter().copied().chain([back.newer]).chain(self.only_writer(back.new)));
+        newer.sort_unstable();
+        let saw_old =
+            Vec::from_iter(self.object.entries.iter().filter(|entry| entry.saw() == Some(back.old)));
+        let next_after = |ret| saw_old.get(saw_old.partition_point(|seer| Some(seer.call) < ret));
+
+        let is_explained = |rejection: &Entry| {
+            let begun = newer.partition_point(|&at| Some(self.entry(at).call) < rejection.ret);
+            let Some(&write) = newer[..begun].last() else { return false };
+            let in_force_by = self.entry(write).ret.or(self.entry(back.newer).ret);
+            let was_undone = next_after(in_force_by).is_some_and(|seer| seer.precedes(rejection));
+            let was_pending = next_after(rejection.ret).is_some_and(|seer| Some(seer.call) < in_force_by);
+            !was_undone && !was_pending
         };
-        self.positions().filter(is_explained).collect()
+        let is_of_old =
+            |entry: &Entry| matches!(entry.action, Action::Refused { old, met: None, .. } if old == back.old);
+        self.positions().filter(|&at| is_of_old(self.entry(at)) && is_explained(self.entry(at))).collect()
     }
 
     /// Returns the observations to exclude together with the denied one, because the same cause explains them, and the
