@@ -128,7 +128,9 @@ fn crowd_at_faults(timeline: &Timeline, spans: &[Span]) -> bool {
     let within = distance(farthest).max(SLOT_NS);
     let (near, far) = late.split_at(late.partition_point(|span| distance(span) <= within));
     let slots = |spans: &[&Span]| BTreeSet::from_iter(spans.iter().map(|span| slot(span))).len();
-    crowd(slots(near), slots(far), timeline.share_near_faults(within))
+    // The load after the last cause is no evidence, since a fault that undoes all older writes spares it too.
+    let end_ns = late.iter().map(|span| span.from_ns).max().unwrap_or(0).saturating_add(SLOT_NS);
+    crowd(slots(near), slots(far), timeline.share_near_faults(within, end_ns))
 }
 
 /// Whether the causes crowd before the end of some fault.
@@ -259,6 +261,12 @@ pub(super) mod tests {
             let suspects = [spans, shown].map(|spans| Suspects::of(&timeline(&CRASHES, &[]), &spans));
             assert_eq!(suspects, expected, "{what}");
         }
+    }
+
+    #[test]
+    fn a_loss_of_everything_is_not_split_because_a_quiet_time_follows_the_faults() {
+        let timeline = timeline(&Vec::from_iter(1..=10), &[]);
+        assert_eq!(Suspects::of(&timeline, &spread(100, 0..10, |_| 31 * SECOND)), Suspects::AllLater);
     }
 
     #[test]

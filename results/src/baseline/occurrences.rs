@@ -149,8 +149,8 @@ impl Part {
             findings: self.findings,
             operations: self.operations,
             incidents: incidents.len() as u64,
-            largest: incidents.iter().map(|incident| incident.findings).max().unwrap_or(0),
-            largest_in_load: incidents.iter().map(|incident| incident.in_load).max().unwrap_or(0),
+            largest: incidents.values().map(|incident| incident.findings).max().unwrap_or(0),
+            largest_in_load: incidents.values().map(|incident| incident.in_load).max().unwrap_or(0),
             shown_late: self.shown_late,
         }
     }
@@ -168,9 +168,12 @@ impl Part {
 
     fn significance(&self, before: &Tally) -> Significance {
         let share = self.operations as f64 / (self.operations as f64 + before.operations as f64);
+        // A fault cannot have undone later writes.
+        let is_one_fault =
+            self.blamed.outlier(before).is_some_and(|start| self.earliest.is_usual_after(start, before));
         if self.blamed.is_significant(share, before) {
             Significance::Significant
-        } else if self.earliest.is_significant(share, before) && !self.earliest.points_to_one_fault(before) {
+        } else if self.earliest.is_significant(share, before) && !is_one_fault {
             Significance::Undecided
         } else {
             Significance::Chance

@@ -26,8 +26,7 @@ pub(super) enum Significance {
 /// The incidents in one part of a run.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Evidence {
-    /// In order of time.
-    pub(super) incidents: Vec<Incident>,
+    pub(super) incidents: Incidents,
     is_lasting: bool,
 }
 
@@ -38,7 +37,7 @@ impl Evidence {
         let crashes = incidents.iter().filter(|(_, incident)| incident.has_crash);
         let of_crashes = crashes.map(|(start, _)| timeline.share_of_crashes_before(*start));
         Self {
-            incidents: incidents.values().copied().collect(),
+            incidents: incidents.clone(),
             // The findings without an origin may have continued for as long again, in proportion.
             is_lasting: middle_half(of_load).max(middle_half(of_crashes)) * scale >= 0.25,
         }
@@ -49,18 +48,21 @@ impl Evidence {
         self.is_lasting && self.chance(share, before) < CHANCE_MAX
     }
 
-    /// Whether the load points to one fault. It showed clearly more of that incident than of any other in either run, and of no other
-    /// clearly more than was recorded. No later incident is far larger than the recorded ones, since that fault cannot have caused it.
-    pub(super) fn points_to_one_fault(&self, before: &Tally) -> bool {
-        let mut shown = Vec::from_iter(self.incidents.iter().map(|incident| incident.in_load).zip(0..));
+    /// The start of the one incident that the load points to. It showed clearly more of that than of any other in either run, and of
+    /// no other clearly more than was recorded.
+    pub(super) fn outlier(&self, before: &Tally) -> Option<u64> {
+        let mut shown =
+            Vec::from_iter(self.incidents.iter().map(|(start, incident)| (incident.in_load, *start)));
         shown.sort_unstable();
-        let Some((most, position)) = shown.pop() else { return false };
+        let (most, start) = shown.pop()?;
         let (second, recorded) = (shown.last().map_or(0, |(size, _)| *size), before.largest_in_load.max(1));
-        let is_usual = |later: &Incident| (later.findings as f64) < FACTOR * before.largest.max(1) as f64;
+        (most / CLEAR_FACTOR >= second.max(recorded) && second / CLEAR_FACTOR < recorded).then_some(start)
+    }
 
-        most / CLEAR_FACTOR >= second.max(recorded)
-            && second / CLEAR_FACTOR < recorded
-            && self.incidents.iter().skip(position + 1).all(is_usual)
+    /// Whether no incident that begins after this time is far larger than the recorded ones.
+    pub(super) fn is_usual_after(&self, ns: u64, before: &Tally) -> bool {
+        let mut later = self.incidents.iter().filter(|(start, _)| **start > ns);
+        later.all(|(_, incident)| (incident.findings as f64) < FACTOR * before.largest.max(1) as f64)
     }
 
     /// The probability that an unchanged system has so many incidents or, if that is lower, such large ones.
@@ -73,10 +75,10 @@ impl Evidence {
     fn chance(&self, share: f64, before: &Tally) -> f64 {
         let by_size = |size: fn(&Incident) -> u64, largest: u64| {
             let of_kind = |needs_crash: bool| {
-                let incidents = self.incidents.iter().filter(|incident| incident.has_crash || !needs_crash);
+                let incidents = self.incidents.values().filter(|incident| incident.has_crash || !needs_crash);
                 chance_of_sizes(incidents.map(size).collect(), largest, before.incidents)
             };
-            let larger = self.incidents.iter().filter(|incident| size(incident) > largest).count();
+            let larger = self.incidents.values().filter(|incident| size(incident) > largest).count();
             let of_ranks = chance(larger as u64, 0, share);
             // Fisher's method gives the probability of so small a product of two probabilities.
             let product = (of_ranks * of_kind(false).min(of_kind(true))).max(f64::MIN_POSITIVE);

@@ -77,12 +77,14 @@ impl Timeline {
         self.crashes.partition_point(|start| *start < ns) as f64 / self.crashes.len().max(1) as f64
     }
 
-    /// The share of the whole load that began at most this far from the start of a fault.
-    pub(super) fn share_near_faults(&self, distance_ns: u64) -> f64 {
-        self.share(|load| {
-            let near = load.samples.iter().filter(|start| self.distance_to_fault(**start) <= distance_ns);
-            near.count() as f64 / load.samples.len().max(1) as f64
-        })
+    /// Of the load before `end_ns`, the share that began at most this far from the start of a fault.
+    pub(super) fn share_near_faults(&self, distance_ns: u64, end_ns: u64) -> f64 {
+        let is_near = |start: &&u64| **start < end_ns && self.distance_to_fault(**start) <= distance_ns;
+        let near = self.share(|load| {
+            load.samples.iter().filter(is_near).count() as f64 / load.samples.len().max(1) as f64
+        });
+        // Without samples this is NaN, for which `min` returns 1.
+        (near / self.share_before(end_ns)).min(1.0)
     }
 
     fn share(&self, of_load: impl Fn(&Load) -> f64) -> f64 {
